@@ -19,20 +19,20 @@ export function readNodeFolder(path: string): Folder {
   return {
     path,
     record,
-    unfinished: unfinishedIn(path, record),
-    contents: contentsOf(path, record),
+    unfinished: findUnfinishedOperation(path, record),
+    contents: classifyContents(path, record),
     hasQuarantined: quarantinedIn(path).length > 0,
-    corruption: corruptionIn(path),
+    corruption: readCorruption(path),
   };
 }
 
-function unfinishedIn(path: string, { recovery }: MemberRecord): Folder["unfinished"] {
+function findUnfinishedOperation(path: string, { recovery }: MemberRecord): Folder["unfinished"] {
   if (isQuarantining(path)) return "quarantine";
   if (isPlacingData(path)) return "initial-backup";
   return recovery.state === "applying" || hasInPlaceOrder(path) ? "recovery-in-place" : undefined;
 }
 
-function contentsOf(path: string, { membership, directoryId }: MemberRecord): Folder["contents"] {
+function classifyContents(path: string, { membership, directoryId }: MemberRecord): Folder["contents"] {
   const has = (...names: string[]): boolean => existsSync(join(path, ...names));
   if (isHalfRestored(path)) return "half-restored";
   if (membership.state === "active") return has(LOG_DIRECTORY) ? "member" : "log-lost";
@@ -40,16 +40,16 @@ function contentsOf(path: string, { membership, directoryId }: MemberRecord): Fo
     if (has(ANCHOR_FILE) || has("state")) return "log-lost";
     return has() && namesIn(path).some((name) => name !== RECORD_FILE) ? "other-files" : "empty";
   }
-  // A member creates its log before its state. A takeover creates the log last, when the state is whole.
+  // A member creates its log before its state. A takeover creates the log last, when the state is complete.
   if (has("state") && !has(LOG_DIRECTORY, "CURRENT")) return "half-taken-over";
   if (!has(LOG_DIRECTORY)) return "empty";
   // A log with a term may have voted, whatever the record says.
   return (anchorOf(path)?.term ?? 0) > 0 ? "member" : "unused-log";
 }
 
-function corruptionIn(path: string): Corruption | undefined {
-  const mark = fenceOf(path);
+function readCorruption(path: string): Corruption | undefined {
+  const marker = fenceOf(path);
   return (
-    mark && { ...mark, memberId: ID.safeParse(mark.memberId).data, explanation: explainFence(path, mark) }
+    marker && { ...marker, memberId: ID.safeParse(marker.memberId).data, explanation: explainFence(path, marker) }
   );
 }

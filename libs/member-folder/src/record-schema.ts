@@ -34,7 +34,7 @@ export const SUCCESSION = z.object({
   peerUrls: URLS.optional(),
   formerPeers: URLS.optional(),
 });
-/** The fields of an agreement, as initial members store it and tell it to each other. */
+/** The agreement on a new cluster's id, as initial members store it and send it to each other. */
 export const AGREEMENT = z.object({
   clusterId: ID,
   hasInitialBackup: z.boolean().optional(),

@@ -73,12 +73,12 @@ export class MemberProcess {
    */
   async start(): Promise<NodeProcess> {
     const run = await this.#host.start();
-    this.#settleWithEtcd();
+    this.#guardAgainstEtcd();
     return this.#createNode(run);
   }
 
-  /** Runs before the member accepts writes. A failure is only logged, so that a member can start on a full disk. */
-  #settleWithEtcd(): void {
+  /** Keeps etcd from using the data directory, and marks etcd's files. Runs before the member accepts writes. A failure is only logged, so that a member can start on a full disk. */
+  #guardAgainstEtcd(): void {
     const folder = givenDirectory(this.options);
     const attempt = (what: string, work: () => void): void => {
       try {
@@ -105,15 +105,15 @@ export class MemberProcess {
     const exchange = new ProcessExchange({ isOwn }, { scheduler: promptScheduler });
     const direct = memberDirectWay(this.options.directConnections, directHosts(this.options), { logger });
     this.#direct = direct;
-    const shortWay = shortWays(exchange, direct);
+    const directLink = shortWays(exchange, direct);
     const failed = (error: BrokerDeniedError): void => member.denied(error);
     const member: NodeProcess = new NodeProcess(host.options, {
       logger,
       tracing,
-      shortWay,
+      shortWay: directLink,
       decided: { host, run },
       quarantined: host.quarantinedDirectories,
-      above: (node) => this.#startClientServices(run, node, { tracer: tracing.tracer, shortWay, failed }),
+      above: (node) => this.#startClientServices(run, node, { tracer: tracing.tracer, shortWay: directLink, failed }),
       ...(host.broker !== undefined && { below: host.broker }),
     });
     return member;
@@ -210,11 +210,11 @@ export class MemberProcess {
       [...node.readiness.member, publishedCheck(() => node.status())],
       gateway.liveChecks,
     );
-    const owned = stack.move();
+    const resources = stack.move();
     return {
       stop: () => {
         notices.stopping();
-        return owned.disposeAsync();
+        return resources.disposeAsync();
       },
     };
   }

@@ -11,23 +11,23 @@ import { ServiceNotices } from "./status/service-notices";
 /** Runs this process as a member. The process ends with the member. */
 export async function runMember(argv: readonly string[], env: Environment): Promise<void> {
   const parse = (): ParsedMemberOptions => optionsOfProcess(() => parseMemberOptions(argv, env));
-  const given = parse();
-  const { logFormat = given.options.logger === "zap" ? "json" : undefined } = given.options;
-  const logger = startLog(loggerOptionsOf("quorate", { ...given.options, logFormat }), given.options.dataDir);
-  keepMemoryLimit(given.options.memoryLimit, logger);
+  const parsed = parse();
+  const { logFormat = parsed.options.logger === "zap" ? "json" : undefined } = parsed.options;
+  const logger = startLog(loggerOptionsOf("quorate", { ...parsed.options, logFormat }), parsed.options.dataDir);
+  keepMemoryLimit(parsed.options.memoryLimit, logger);
   try {
-    loadEngine(); // now, because it may have to be compiled, and a handler of a signal would have to wait for that
+    loadEngine(); // now, because it may have to be compiled, and a signal handler would have to wait for that
   } catch (error) {
     refuseStart(error, logger);
   }
-  dieOfStopSignal();
+  reraiseStopSignalOnExit();
   const stopEarly = (): never => process.exit(0);
   process.once("SIGTERM", stopEarly).once("SIGINT", stopEarly);
   const refuse = (error: unknown): never => refuseStart(error, logger);
   const unwatch = onUnexpectedError(refuse);
   try {
     const notices = await ServiceNotices.take(process.env, { logger });
-    const node = await new MemberProcess(given.options, { logger, notices, parse }).start();
+    const node = await new MemberProcess(parsed.options, { logger, notices, parse }).start();
     // The node handles signals and errors from now on.
     process.off("SIGTERM", stopEarly).off("SIGINT", stopEarly);
     unwatch();
@@ -45,11 +45,8 @@ function refuseStart(reason: unknown, logger: Logger): never {
 
 const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
 
-/**
- * Lets this process die of the signal that stops it, once it has stopped in order, as etcd does. A shell then sees 143 after SIGTERM and 130
- * after SIGINT, and systemd a clean end. A process with id 1, as in a container, can't kill itself, and exits with 0.
- */
-function dieOfStopSignal(): void {
+/** Makes this process end by the signal that stopped it, after a graceful shutdown, as etcd does. A shell then sees 143 after SIGTERM and 130 after SIGINT, and systemd a clean exit. A process with id 1, as in a container, can't kill itself, and exits with 0. */
+function reraiseStopSignalOnExit(): void {
   let received: NodeJS.Signals | undefined;
   for (const signal of STOP_SIGNALS) process.once(signal, () => (received ??= signal));
   process.once("exit", (code) => {

@@ -34,7 +34,7 @@ export const FLAT_RETIREMENT = RETIRED.pick({ clusterId: true, fromIndex: true }
   cause: RETIRED.shape.state,
   kept: RETIRED.shape.extraWrites,
 });
-const FAILOVER_ORDER = RECOVERY_ID.extend({ held: FORK, abandoned: z.array(ID).optional() });
+const FAILOVER_INTENT = RECOVERY_ID.extend({ held: FORK, abandoned: z.array(ID).optional() });
 export const FLAT_RECORD = ADDRESSES.omit({ own: true }).extend({
   directoryId: z.string().optional(),
   hasBegun: z.boolean(),
@@ -48,7 +48,7 @@ export const FLAT_RECORD = ADDRESSES.omit({ own: true }).extend({
   marksRestores: z.boolean().optional(),
   restoredAt: z.number().optional(),
   cancelled: RECOVERY_ID.optional(),
-  failoverOrder: FAILOVER_ORDER.optional(),
+  failoverOrder: FAILOVER_INTENT.optional(),
   proposals: z.array(ID).optional(),
   successor: LINEAGE.optional(),
   succession: SUCCESSION.optional(),
@@ -60,7 +60,7 @@ export const FLAT_RECORD = ADDRESSES.omit({ own: true }).extend({
 
 export type FlatRecord = z.infer<typeof FLAT_RECORD>;
 
-/** What a raft-node's directory holds. A file is `undefined` if it is missing or corrupt. */
+/** The format 1 files in a raft-node's directory. A field is `undefined` if its file is missing or corrupt. */
 export interface OldFiles {
   readonly record?: FlatRecord | undefined;
   readonly founding?: z.infer<typeof FOUNDING> | undefined;
@@ -70,7 +70,7 @@ export interface OldFiles {
 }
 
 export function recordOfOldFiles(files: OldFiles): MemberRecord {
-  const flat = merged(files);
+  const flat = mergeOldFiles(files);
   const { directoryId, identity, lineage, agreement, failoverOrder } = flat;
   const { peerUrls: own, rejoin, formerPeers, predecessorPeers, vacated, forcedFrom } = flat;
   const record: MemberRecord = {
@@ -89,20 +89,20 @@ export function recordOfOldFiles(files: OldFiles): MemberRecord {
     etcdRestore: { revivedClusterId: flat.rivalId, isMarked: flat.marksRestores, writtenAt: flat.restoredAt },
   };
   if (failoverOrder === undefined || flat.succession !== undefined) return record;
-  // That order doesn't name the cluster that it replaces.
+  // A format 1 failover intent doesn't name the cluster that it replaces.
   const source = lineageOf(record, (files.anchor ?? identity ?? lineage)?.clusterId ?? 0n);
-  return markOrdered(record, orderOf(failoverOrder, source));
+  return markOrdered(record, toRecoveryIntent(failoverOrder, source));
 }
 
-/** The two small files were written last, and some builds wrote only them. So they have the truth wherever they differ from the record. */
-function merged({ record: found, founding, admission: asked, hasLog, anchor }: OldFiles): FlatRecord {
-  const record = founding === undefined || founding.directoryId === found?.directoryId ? found : undefined;
+/** Merges the files into one flat record. The two small files were written last, and some builds wrote only them. So they win wherever they differ from `lifecycle.json`. */
+function mergeOldFiles({ record: storedRecord, founding, admission: storedAdmission, hasLog, anchor }: OldFiles): FlatRecord {
+  const record = founding === undefined || founding.directoryId === storedRecord?.directoryId ? storedRecord : undefined;
   const hadBegun = record?.hasBegun === true;
-  const anchored = anchor && { memberId: anchor.memberId, isGranted: true };
+  const admissionFromAnchor = anchor && { memberId: anchor.memberId, isGranted: true };
   const admission =
-    asked === "corrupt"
-      ? (record?.admission ?? anchored)
-      : (asked ?? (hadBegun ? record.admission : undefined));
+    storedAdmission === "corrupt"
+      ? (record?.admission ?? admissionFromAnchor)
+      : (storedAdmission ?? (hadBegun ? record.admission : undefined));
   if (founding === undefined) return { ...record, admission, hasBegun: hadBegun || hasLog === true };
   const { directoryId, clusterId, hasInitialBackup, directories = new Map<bigint, string>() } = founding;
   const agreement = clusterId === undefined ? undefined : { clusterId, directories, hasInitialBackup };
@@ -120,9 +120,9 @@ export function retirementOf({ cause, kept, ...rest }: z.infer<typeof FLAT_RETIR
   return { ...rest, state: cause, extraWrites: kept };
 }
 
-function recoveryOf({ succession: order, mayBeUnlisted }: FlatRecord): MemberRecord["recovery"] {
+function recoveryOf({ succession: intent, mayBeUnlisted }: FlatRecord): MemberRecord["recovery"] {
   const state = mayBeUnlisted === true ? "following" : "none";
-  return order === undefined ? { state } : { state: "applying", order, next: state };
+  return intent === undefined ? { state } : { state: "applying", order: intent, next: state };
 }
 
 /** Some builds didn't clear one field when they set the next, and a kill may have left two. An unfinished check is repeated then. */
@@ -137,9 +137,9 @@ function splitBrainOf({ split }: FlatRecord): MemberRecord["splitBrain"] {
   return { state: split.isHeld ? "fenced" : "serving", clusterId: split.clusterId, otherSide: split.rival };
 }
 
-/** Such an order has no revision. It is finished if the log has its entry already, and dropped otherwise. */
-function orderOf(order: z.infer<typeof FAILOVER_ORDER>, source: Lineage): InPlaceOrder {
-  const { clusterId, held: fork, orderedAt: at, abandoned = [] } = order;
+/** Converts a format 1 failover intent, which has no revision. The failover is completed if the log already has its entry, and dropped otherwise. */
+function toRecoveryIntent(intent: z.infer<typeof FAILOVER_INTENT>, source: Lineage): InPlaceOrder {
+  const { clusterId, held: fork, orderedAt: at, abandoned = [] } = intent;
   const others = abandoned.map((id) => ({ clusterId: id, ancestors: [] }));
   const { lineage, ...rest } = orderFor({
     clusterId,

@@ -28,7 +28,7 @@ export function readOldRecord(dataDir: string): MemberRecord | undefined {
   return recordOfOldFiles({ record, founding, admission, hasLog, anchor });
 }
 
-/** Call it once the record is on disk in the present format. These files don't count beside that, so a kill in between does no harm. */
+/** Removes the format 1 files. Call it once the record is on disk in the current format. They are ignored from then on, so a crash in between does no harm. */
 export function removeOldFiles(dataDir: string): void {
   for (const name of [FOUNDING_FILE, ADMISSION_FILE]) rmSync(join(dataDir, name), { force: true });
 }

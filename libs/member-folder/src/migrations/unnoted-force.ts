@@ -1,7 +1,7 @@
 import type { Identity } from "@quorate/lifecycle";
 import { foundedClusterId, founderId } from "../ids/member-ids";
 
-/** The oldest `member.json` doesn't note a `--force-new-cluster`. But the id of such a cluster was made like this, and gives it away. */
+/** Infers `forced` for the oldest `member.json`, which doesn't record a `--force-new-cluster`. The id of such a cluster was derived in a way that can be recognized. */
 export function unnotedForceOf({
   cluster,
   memberId,

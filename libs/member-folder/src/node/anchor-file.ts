@@ -72,6 +72,6 @@ export class AnchorFile implements AnchorMedium {
 }
 
 function writeAll(descriptor: number, bytes: Uint8Array, offset: number): void {
-  for (let done = 0; done < bytes.length;)
-    done += writeSync(descriptor, bytes, done, bytes.length - done, offset + done);
+  for (let writtenBytes = 0; writtenBytes < bytes.length;)
+    writtenBytes += writeSync(descriptor, bytes, writtenBytes, bytes.length - writtenBytes, offset + writtenBytes);
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { maxOf } from "@quorate/base";
 import { syncDirectory } from "@quorate/files";
 
-/* Data that a member gives up are never deleted. They go to a directory whose name has a prefix and a number. */
+/** Data that a member gives up are never deleted. They are quarantined in a directory whose name is a prefix and a number. */
 
 export function asideNames(directory: string, prefix: string): string[] {
   return existsSync(directory) ? readdirSync(directory).filter((name) => name.startsWith(prefix)) : [];
@@ -17,10 +17,10 @@ export function freeAsideName(directory: string, prefix: string): string {
 }
 
 /** Moves those of `names` that exist in `from`, in this order, and makes that durable. After a crash it may be repeated. */
-export function moveInto(aside: string, from: string, names: readonly string[]): void {
-  mkdirSync(aside, { recursive: true, mode: 0o700 });
+export function moveInto(destination: string, from: string, names: readonly string[]): void {
+  mkdirSync(destination, { recursive: true, mode: 0o700 });
   syncDirectory(from);
-  for (const name of names) if (existsSync(join(from, name))) renameSync(join(from, name), join(aside, name));
-  syncDirectory(aside);
+  for (const name of names) if (existsSync(join(from, name))) renameSync(join(from, name), join(destination, name));
+  syncDirectory(destination);
   syncDirectory(from);
 }

@@ -4,15 +4,15 @@ import { join } from "node:path";
 import * as z from "zod";
 import { parseStoredJson, writeJsonFile } from "@quorate/storage";
 
-/** "state" can be fetched from other members. "log" can't: it holds what this member has acknowledged. */
+/** The part of a member that is corrupt. "state" can be fetched from other members. "log" can't: it holds what this member has acknowledged. */
 export type DamagedPart = "state" | "log";
 
-/** Why a member must not run with its data. The mark is a file beside the data, and only an operator's command removes it. */
+/** Says why a member must not run with its data. It is stored as a marker file beside the data, which only an operator's command removes. */
 export interface FenceMark {
   readonly part: DamagedPart;
   /** The corruption, as a text for people. */
   readonly why: string;
-  /** ISO 8601. */
+  /** When the member was fenced, in ISO 8601. */
   readonly at: string;
   readonly memberName: string;
   /** In hexadecimal. */
@@ -34,23 +34,27 @@ const FENCE_JSON = {
 };
 export const FENCE_FILE = "fenced.json";
 
-/** @returns `undefined` if the member in `dataDir` is not fenced. */
+/**
+ * Reads the fence marker, or returns `undefined` if the member in `dataDir` is not fenced.
+ *
+ * @returns `undefined` if the member in `dataDir` is not fenced.
+ */
 export function fenceOf(dataDir: string): FenceMark | undefined {
   const path = join(dataDir, FENCE_FILE);
   if (!existsSync(path)) return undefined;
   return markOf(readFileSync(path, "utf8"));
 }
 
-/** Fences the member in `dataDir`, durably. An existing mark stays, because the first corruption matters most. */
-export function putFence(dataDir: string, mark: FenceMark): void {
+/** Fences the member in `dataDir`, durably. An existing marker is kept, because the first corruption matters most. */
+export function putFence(dataDir: string, marker: FenceMark): void {
   const path = join(dataDir, FENCE_FILE);
   if (existsSync(path)) return;
-  writeJsonFile(path, FENCE_JSON, mark);
+  writeJsonFile(path, FENCE_JSON, marker);
 }
 
 /** A text for the operator: what happened and what to do. */
-export function explainFence(dataDir: string, mark: FenceMark): string {
-  const { memberName, memberId, at, why, part, isOnlyCopy } = mark;
+export function explainFence(dataDir: string, marker: FenceMark): string {
+  const { memberName, memberId, at, why, part, isOnlyCopy } = marker;
   return `${memberName} is fenced since ${at}: ${why}. Its data are kept as they are. ${remedy()}`;
 
   function remedy(): string {
@@ -74,7 +78,7 @@ export function explainFence(dataDir: string, mark: FenceMark): string {
   }
 }
 
-/** An unreadable mark counts as a corrupt log, which is the worse of the two cases. */
+/** Parses a fence marker. An unreadable one counts as a corrupt log, which is the worse of the two cases. */
 export function markOf(text: string): FenceMark {
   try {
     return parseStoredJson(text, FENCE_JSON, FENCE_FILE);

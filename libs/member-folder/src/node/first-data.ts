@@ -6,22 +6,19 @@ import { moveInto } from "./aside";
 
 /** Holds the data of `--initial-backup` while they are restored. */
 export const STAGED_DATA = "initial-backup.new";
-/** The name of that directory once the data are whole. */
-const WHOLE = "initial-backup.done";
+/** The name of the staging directory once its data are complete. */
+const COMPLETE_DIRECTORY = "initial-backup.done";
 
-/**
- * Makes the staged data those of the raft-node. Its directory may be the root of a volume, which no rename can replace. So the files move
- * one by one, and after a crash a second call finishes the work.
- */
+/** Moves the staged data into the raft-node's directory. That may be the root of a volume, which no rename can replace. So the files move one by one, and after a crash a second call finishes the work. */
 export function placeStagedData(dataDir: string): void {
-  const whole = join(dataDir, WHOLE);
-  if (!existsSync(whole)) renameSync(join(dataDir, STAGED_DATA), whole);
+  const completeDirectory = join(dataDir, COMPLETE_DIRECTORY);
+  if (!existsSync(completeDirectory)) renameSync(join(dataDir, STAGED_DATA), completeDirectory);
   syncDirectory(dataDir);
-  moveInto(dataDir, whole, readdirSync(whole));
-  rmdirSync(whole);
+  moveInto(dataDir, completeDirectory, readdirSync(completeDirectory));
+  rmdirSync(completeDirectory);
   syncDirectory(dataDir);
 }
 
 export function isPlacingData(dataDir: string): boolean {
-  return existsSync(join(dataDir, WHOLE));
+  return existsSync(join(dataDir, COMPLETE_DIRECTORY));
 }

@@ -7,12 +7,12 @@ import { asideNames, freeAsideName, moveInto } from "./aside";
 import type { DamagedPart } from "./fence-mark";
 import { DAMAGED_STATE_PREFIX as STATE_PREFIX, quarantinedAt } from "./recover-member";
 
-const PREFIX = "set-aside-";
-/** The directory's name until everything is in it. */
-const UNFINISHED = "setting-aside";
-/** Holds a copy while it is measured. */
+const QUARANTINE_PREFIX = "set-aside-";
+/** The name of the quarantine directory until everything has been moved into it. */
+const UNFINISHED_DIRECTORY = "setting-aside";
+/** A temporary directory that holds a replica while it is inspected. */
 export const SCRATCH = "measured.copy";
-/** It says where the backups are, which matters most while the data are quarantined. */
+/** The file that says where the backups are. It is never quarantined, because that is when it matters most. */
 export const SOURCES_FILE = "sources.json";
 const HOUR_MS = 3_600_000;
 const MIB = 1024 * 1024;
@@ -24,20 +24,20 @@ const MIB = 1024 * 1024;
  * @returns The new directory.
  */
 export function quarantineData(dataDir: string): string {
-  moveInto(join(dataDir, UNFINISHED), dataDir, namesInUse(dataDir));
-  const aside = join(dataDir, freeAsideName(dataDir, PREFIX));
-  renameSync(join(dataDir, UNFINISHED), aside);
+  moveInto(join(dataDir, UNFINISHED_DIRECTORY), dataDir, namesToQuarantine(dataDir));
+  const quarantineDirectory = join(dataDir, freeAsideName(dataDir, QUARANTINE_PREFIX));
+  renameSync(join(dataDir, UNFINISHED_DIRECTORY), quarantineDirectory);
   syncDirectory(dataDir);
-  return aside;
+  return quarantineDirectory;
 }
 
 export function isQuarantining(dataDir: string): boolean {
-  return existsSync(join(dataDir, UNFINISHED));
+  return existsSync(join(dataDir, UNFINISHED_DIRECTORY));
 }
 
 /** Returns the directories with quarantined data in `dataDir`. */
 export function quarantinedIn(dataDir: string): string[] {
-  return asideNames(dataDir, PREFIX).map((name) => join(dataDir, name));
+  return asideNames(dataDir, QUARANTINE_PREFIX).map((name) => join(dataDir, name));
 }
 
 /** Returns why the corrupt part must not be quarantined and fetched again now. */
@@ -50,14 +50,14 @@ export function hindranceOnDisk(
     freeBytes = fileSystemOf(dataDir).freeBytes,
   }: { readonly perHourMax: number; readonly now: number; readonly freeBytes?: number },
 ): string | undefined {
-  const names = part === "state" ? ["state"] : namesInUse(dataDir);
-  const neededBytes = names.reduce((sum, name) => sum + bytesOf(join(dataDir, name)), 0);
+  const names = part === "state" ? ["state"] : namesToQuarantine(dataDir);
+  const neededBytes = names.reduce((sum, name) => sum + diskUsage(join(dataDir, name)), 0);
   if (freeBytes < neededBytes)
     return (
       `the disk has no room for a new copy beside the corrupt one: it needs ${Math.ceil(neededBytes / MIB)} MiB, and has ` +
-      `${Math.floor(freeBytes / MIB)}. Enlarge it, or move ${PREFIX}* and ${STATE_PREFIX}* out of ${dataDir}`
+      `${Math.floor(freeBytes / MIB)}. Enlarge it, or move ${QUARANTINE_PREFIX}* and ${STATE_PREFIX}* out of ${dataDir}`
     );
-  // The leader counts replacements. It doesn't know of states that were fetched again.
+  // The leader limits how often members are replaced. It doesn't learn of states that were fetched again, so those are counted here.
   const recent = asideNames(dataDir, STATE_PREFIX).filter(
     (name) => Math.abs(now - quarantinedAt(join(dataDir, name))) < HOUR_MS,
   );
@@ -65,18 +65,18 @@ export function hindranceOnDisk(
   return `the state was corrupt and fetched again ${recent.length} times within an hour (--auto-heal-limit). Check the disk and the memory`;
 }
 
-function namesInUse(dataDir: string): string[] {
+function namesToQuarantine(dataDir: string): string[] {
   const stays = (name: string): boolean =>
-    [UNFINISHED, "lost+found", "ballast", SOURCES_FILE].includes(name) ||
-    // `quorate recover` prepares there what takes the place of these data.
+    [UNFINISHED_DIRECTORY, "lost+found", "ballast", SOURCES_FILE].includes(name) ||
+    // `quorate recover` prepares the replacement of these data there.
     name.startsWith("recovery.") ||
-    name.startsWith(PREFIX) ||
+    name.startsWith(QUARANTINE_PREFIX) ||
     name.startsWith(STATE_PREFIX);
   return readdirSync(dataDir).filter((name) => !stays(name));
 }
 
-function bytesOf(path: string): number {
-  const found = lstatSync(path, { throwIfNoEntry: false });
-  if (found?.isDirectory() !== true) return found?.size ?? 0;
-  return readdirSync(path).reduce((sum, name) => sum + bytesOf(join(path, name)), 0);
+function diskUsage(path: string): number {
+  const stats = lstatSync(path, { throwIfNoEntry: false });
+  if (stats?.isDirectory() !== true) return stats?.size ?? 0;
+  return readdirSync(path).reduce((sum, name) => sum + diskUsage(join(path, name)), 0);
 }

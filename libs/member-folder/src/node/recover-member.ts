@@ -12,13 +12,13 @@ export class RecoveryRefusedError extends Error {
 
 const STATE = "state";
 export const DAMAGED_STATE_PREFIX = "state.damaged-";
-/** An empty file in a corrupt state has this name and the time. It needs no room on the disk, and a copy keeps it. */
-const SET_ASIDE_AT = "set-aside-at-";
+/** The prefix of an empty file whose name records when a corrupt state was quarantined. It needs no disk space, and survives a copy of the directory. */
+const QUARANTINE_TIME_PREFIX = "set-aside-at-";
 /** A raft-node's record of the writes that its state may have lost. Without this file it may have lost any. */
 export const BOOT_FILE = "state-boot.json";
 
 /**
- * Moves the corrupt state of a fenced member aside and lifts the fence. Log, vote and identity stay. At its next start the member
+ * Quarantines the corrupt state of a fenced member and lifts the fence. Log, vote and identity stay. At its next start the member
  * builds a new state from its log or from another member's snapshot. Nothing is deleted.
  *
  * Every step can be repeated after a crash, because the fence is removed last.
@@ -27,32 +27,32 @@ export const BOOT_FILE = "state-boot.json";
  * @throws {RecoveryRefusedError} The member is not fenced, its log is corrupt, or no other member has its data.
  */
 export function recoverMember(dataDir: string): string | undefined {
-  const mark = existsSync(join(dataDir, "raft")) ? fenceOf(dataDir) : undefined;
-  if (mark === undefined) {
+  const marker = existsSync(join(dataDir, "raft")) ? fenceOf(dataDir) : undefined;
+  if (marker === undefined) {
     throw new RecoveryRefusedError(
       `No fenced member is in ${dataDir}: there is nothing to recover. Give the member's own --data-dir.`,
     );
   }
-  if (mark.part !== "state" || mark.isOnlyCopy) {
-    throw new RecoveryRefusedError(`Cannot recover it. ${explainFence(dataDir, mark)}`);
+  if (marker.part !== "state" || marker.isOnlyCopy) {
+    throw new RecoveryRefusedError(`Cannot recover it. ${explainFence(dataDir, marker)}`);
   }
-  const aside = join(dataDir, freeAsideName(dataDir, DAMAGED_STATE_PREFIX));
+  const quarantinePath = join(dataDir, freeAsideName(dataDir, DAMAGED_STATE_PREFIX));
   const hasState = existsSync(join(dataDir, STATE));
-  if (hasState) renameSync(join(dataDir, STATE), aside);
+  if (hasState) renameSync(join(dataDir, STATE), quarantinePath);
   syncDirectory(dataDir); // first, so that a crash can't leave a corrupt state without its fence
-  if (hasState && lstatSync(aside).isDirectory())
-    writeFileSync(join(aside, `${SET_ASIDE_AT}${Date.now()}`), "");
+  if (hasState && lstatSync(quarantinePath).isDirectory())
+    writeFileSync(join(quarantinePath, `${QUARANTINE_TIME_PREFIX}${Date.now()}`), "");
   rmSync(join(dataDir, BOOT_FILE), { force: true });
   rmSync(join(dataDir, FENCE_FILE));
   syncDirectory(dataDir);
-  return hasState ? aside : undefined;
+  return hasState ? quarantinePath : undefined;
 }
 
-/** Returns when a corrupt state was quarantined, in milliseconds since 1970. Without a note of that time, the time of the directory counts. */
+/** Returns when a corrupt state was quarantined, in milliseconds since 1970. Without the file that records this, the directory's ctime is used. */
 export function quarantinedAt(path: string): number {
-  const found = lstatSync(path);
-  const note = found.isDirectory()
-    ? readdirSync(path).find((name) => name.startsWith(SET_ASIDE_AT))
+  const stats = lstatSync(path);
+  const timeFile = stats.isDirectory()
+    ? readdirSync(path).find((name) => name.startsWith(QUARANTINE_TIME_PREFIX))
     : undefined;
-  return note === undefined ? found.ctimeMs : Number(note.slice(SET_ASIDE_AT.length));
+  return timeFile === undefined ? stats.ctimeMs : Number(timeFile.slice(QUARANTINE_TIME_PREFIX.length));
 }

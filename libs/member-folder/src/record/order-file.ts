@@ -7,25 +7,22 @@ import { writeJsonFile } from "@quorate/storage";
 import { SUCCESSION } from "../record-schema";
 import { readRecoveryFile } from "./recovery-file";
 
-/**
- * What the operator has confirmed in `quorate recover`. It is a file in the raft-node's directory, so only the owner of the data can give it.
- * It isn't a part of the record, which a running member writes too.
- */
+/** The file with the recovery intent: what the operator has confirmed in `quorate recover`. It lies in the raft-node's directory, so only the owner of the data can write it. It isn't a part of the record, because a running member writes that too. */
 export const SUCCESSION_FILE = "succession.json";
 export const SUCCESSION_FORMAT = 1;
 
-const ORDER_JSON = { format: SUCCESSION_FORMAT, schema: SUCCESSION };
+const INTENT_JSON = { format: SUCCESSION_FORMAT, schema: SUCCESSION };
 
 export function hasInPlaceOrder(nodeDir: string): boolean {
   return existsSync(join(nodeDir, SUCCESSION_FILE));
 }
 
 export function readInPlaceOrder(nodeDir: string): InPlaceOrder | undefined {
-  return readRecoveryFile(join(nodeDir, SUCCESSION_FILE), ORDER_JSON);
+  return readRecoveryFile(join(nodeDir, SUCCESSION_FILE), INTENT_JSON);
 }
 
-export function writeInPlaceOrder(nodeDir: string, order: InPlaceOrder): void {
-  writeJsonFile(join(nodeDir, SUCCESSION_FILE), ORDER_JSON, order);
+export function writeInPlaceOrder(nodeDir: string, intent: InPlaceOrder): void {
+  writeJsonFile(join(nodeDir, SUCCESSION_FILE), INTENT_JSON, intent);
 }
 
 export function removeInPlaceOrder(nodeDir: string): void {

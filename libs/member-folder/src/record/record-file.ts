@@ -13,12 +13,12 @@ import { RECORD, RECORD_FILE, RECORD_FORMAT } from "../record-schema";
 const RECORD_JSON = { format: RECORD_FORMAT, schema: RECORD };
 
 /**
- * Returns the record in a raft-node's directory, and changes nothing there. Without a whole file, the log alone counts.
+ * Returns the record in a raft-node's directory, and changes nothing there. If the file is missing or corrupt, the record is inferred from the log.
  *
  * @throws {StorageFormatError} A newer build wrote the file.
  */
 export function readRecord(dataDir: string): MemberRecord {
-  return storedRecord(dataDir) ?? recordOfLog(dataDir);
+  return storedRecord(dataDir) ?? inferRecordFromLog(dataDir);
 }
 
 /** The record is on disk when this returns. An unchanged one isn't written, because a member must be able to start on a full disk. */
@@ -29,7 +29,7 @@ export function writeRecord(dataDir: string, record: MemberRecord): void {
   replaceRecord(dataDir, record);
 }
 
-/** Writes a record of an older format in the present one. On a full disk it stays as it is, until its next change or the next start. */
+/** Rewrites a record of an older format in the current one. On a full disk it stays as it is, until its next change or the next start. */
 export function migrateRecord(dataDir: string): void {
   const stored = storedRecord(dataDir);
   try {
@@ -43,7 +43,7 @@ export function changeRecord(dataDir: string, change: (record: MemberRecord) => 
   writeRecord(dataDir, change(readRecord(dataDir)));
 }
 
-/** Returns the id of a directory in which no member has begun yet. Draws it if it is missing. */
+/** Returns the id of a directory in which no member has run yet. If it has none, a random one is stored. */
 export function directoryIdOf(dataDir: string): string {
   const { directoryId = randomUUID() } = readRecord(dataDir);
   changeRecord(dataDir, (record) => ({ ...record, directoryId }));
@@ -59,8 +59,8 @@ function storedRecord(dataDir: string): MemberRecord | undefined {
   return readJsonFileUnlessDamaged(join(dataDir, RECORD_FILE), RECORD_JSON) ?? readOldRecord(dataDir);
 }
 
-/** A member with a log may have voted. A corrupt record may have held an id that the leader has granted, so the id of the data counts then. */
-function recordOfLog(dataDir: string): MemberRecord {
+/** Infers the record when there is no usable file. A member with a log may have voted. A corrupt record may have held an id that the leader granted, so the id in the anchor is used then. */
+function inferRecordFromLog(dataDir: string): MemberRecord {
   if (!existsSync(join(dataDir, LOG_DIRECTORY))) return NO_RECORD;
   const admittedId = existsSync(join(dataDir, RECORD_FILE)) ? anchorOf(dataDir)?.memberId : undefined;
   return { ...NO_RECORD, membership: { state: "active", admittedId } };

@@ -23,32 +23,40 @@ const RECOVERED_JSON = {
   }),
 };
 
-/** Removes the file if the record has nothing for it. @param folder `--data-dir`. */
-export function writeRecoveredFile(folder: string, record: MemberRecord): void {
+/**
+ * Writes `recovered.json`, or removes it if the record has nothing to store there.
+ *
+ * @param directory `--data-dir`.
+ */
+export function writeRecoveredFile(directory: string, record: MemberRecord): void {
   const { lineage, addresses, etcdRestore, cancellation } = record;
   const formerIds = (lineage?.ancestors ?? []).map(({ clusterId }) => clusterId);
   const { rejoin } = addresses;
-  const rival = etcdRestore.revivedClusterId;
+  const revivedClusterId = etcdRestore.revivedClusterId;
   const cancelled = cancellation.state === "cancelled" ? cancellation.recovery : undefined;
-  const path = join(folder, RECOVERED_FILE);
-  if (formerIds.length === 0 && rejoin === undefined && rival === undefined) rmSync(path, { force: true });
-  else writeJsonFile(path, RECOVERED_JSON, { formerIds, rejoin, rival, cancelled });
+  const path = join(directory, RECOVERED_FILE);
+  if (formerIds.length === 0 && rejoin === undefined && revivedClusterId === undefined) rmSync(path, { force: true });
+  else writeJsonFile(path, RECOVERED_JSON, { formerIds, rejoin, rival: revivedClusterId, cancelled });
 }
 
-/** Returns the record with what the file says. The file is written first, so it counts where the two differ. @param folder `--data-dir`. */
-export function withRecoveredFile(folder: string, record: MemberRecord): MemberRecord {
-  const stored = readRecoveryFile(join(folder, RECOVERED_FILE), RECOVERED_JSON);
+/**
+ * Returns the record, updated from `recovered.json`. That file is written first, so it wins where the two differ.
+ *
+ * @param directory `--data-dir`.
+ */
+export function withRecoveredFile(directory: string, record: MemberRecord): MemberRecord {
+  const stored = readRecoveryFile(join(directory, RECOVERED_FILE), RECOVERED_JSON);
   return {
     ...record,
-    lineage: lineageIn(record, stored?.formerIds ?? []),
+    lineage: resolveLineage(record, stored?.formerIds ?? []),
     addresses: { ...record.addresses, rejoin: stored?.rejoin },
     etcdRestore: { ...record.etcdRestore, revivedClusterId: stored?.rival },
-    cancellation: cancellationIn(record, stored?.cancelled),
+    cancellation: resolveCancellation(record, stored?.cancelled),
   };
 }
 
 /** The file outlives the data when an operator restores `member/`. So its ids count only for a cluster that a recovery can have made. */
-function lineageIn({ identity, lineage }: MemberRecord, formerIds: readonly bigint[]): Lineage | undefined {
+function resolveLineage({ identity, lineage }: MemberRecord, formerIds: readonly bigint[]): Lineage | undefined {
   if (identity === undefined) return lineage;
   const { clusterId, forced } = identity;
   if (lineage !== undefined && [clusterId, forced?.clusterId].includes(lineage.clusterId)) return lineage;
@@ -57,7 +65,7 @@ function lineageIn({ identity, lineage }: MemberRecord, formerIds: readonly bigi
 }
 
 /** A kill between the two files may leave an unfinished check beside `cancelled`. The check is repeated then. */
-function cancellationIn(
+function resolveCancellation(
   { cancellation }: MemberRecord,
   cancelled: z.infer<typeof RECOVERY_ID> | undefined,
 ): MemberRecord["cancellation"] {

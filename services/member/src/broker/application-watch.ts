@@ -6,20 +6,20 @@ import { applicationLogins, readSecretList, type BrokerLogin, type SecretList } 
 import type { Logger } from "@quorate/telemetry";
 
 const CHECK_MS = 1000;
-const COPY_ALL =
+const COPY_ALL_REMEDY =
   "run quorate broker-config with all applications, and copy all of credentials/ to this member";
 
 /** Tells the broker which applications have access from now on. */
-type Admit = (logins: readonly BrokerLogin[]) => Promise<void>;
+type UpdateLogins = (logins: readonly BrokerLogin[]) => Promise<void>;
 
 /** Follows the directory of `--nats-clients`, so that a removed application or a replaced secret loses its access without a restart. */
 export class ApplicationWatch {
   #logins: readonly BrokerLogin[];
-  /** The stamp of the files at the last check, at the last successful read, and at the last logged error. */
-  #seen: string | undefined;
-  #read: string | undefined;
-  #logged: string | undefined;
-  /** What the broker has. It differs from `#logins` until its configuration could be written. */
+  /** The fingerprint of the files at the last check, at the last successful read, and at the last logged error. */
+  #lastCheckedFingerprint: string | undefined;
+  #lastReadFingerprint: string | undefined;
+  #lastLoggedFingerprint: string | undefined;
+  /** The logins that the broker has. They differ from `#logins` until its configuration has been written. */
   #admitted: readonly BrokerLogin[];
   readonly #unlisted = new Set<string>();
   /** The last list that was read. It stays in force while its file is missing. */
@@ -31,49 +31,50 @@ export class ApplicationWatch {
     private readonly folder: string,
     private readonly logger: Logger,
   ) {
-    this.#admitted = this.#logins = this.#readLogins({ mayBeEmpty: false });
+    this.#logins = this.#readLogins({ mayBeEmpty: false });
+    this.#admitted = this.#logins;
   }
 
   get logins(): readonly BrokerLogin[] {
     return this.#logins;
   }
 
-  follow(admit: Admit): Timer {
+  follow(updateLogins: UpdateLogins): Timer {
     let checking: Promise<void> | undefined;
     return everyBeat(backgroundClock, CHECK_MS, () => {
-      checking ??= this.check(admit).finally(() => (checking = undefined));
+      checking ??= this.check(updateLogins).finally(() => (checking = undefined));
     });
   }
 
-  async check(admit: Admit): Promise<void> {
-    const stamp = await stampOf(this.folder).catch(messageOf);
+  async check(updateLogins: UpdateLogins): Promise<void> {
+    const fingerprint = await directoryFingerprint(this.folder).catch(messageOf);
     // A directory that is still being copied would lock out the applications that it lacks so far.
-    const isSettled = stamp === this.#seen;
-    this.#seen = stamp;
+    const isSettled = fingerprint === this.#lastCheckedFingerprint;
+    this.#lastCheckedFingerprint = fingerprint;
     try {
-      if (isSettled && stamp !== this.#read) {
+      if (isSettled && fingerprint !== this.#lastReadFingerprint) {
         this.#logins = this.#readLogins({ mayBeEmpty: true });
-        this.#read = stamp;
-        this.#logged = undefined;
+        this.#lastReadFingerprint = fingerprint;
+        this.#lastLoggedFingerprint = undefined;
       }
     } catch (error) {
-      this.#logOnce(stamp, error);
+      this.#logOnce(fingerprint, error);
     }
     try {
       if (isDeepStrictEqual(this.#logins, this.#admitted)) return;
-      await admit(this.#logins);
+      await updateLogins(this.#logins);
       this.#admitted = this.#logins;
       this.logger.info("the applications of --nats-clients have changed", {
         admitted: this.#logins.map(({ name }) => name),
       });
     } catch (error) {
-      this.#logOnce(stamp, error);
+      this.#logOnce(fingerprint, error);
     }
   }
 
-  #logOnce(stamp: string, error: unknown): void {
-    if (stamp === this.#logged) return;
-    this.#logged = stamp;
+  #logOnce(fingerprint: string, error: unknown): void {
+    if (fingerprint === this.#lastLoggedFingerprint) return;
+    this.#lastLoggedFingerprint = fingerprint;
     this.logger.error("cannot apply the change of --nats-clients: the earlier secrets still give access", {
       error,
     });
@@ -84,7 +85,7 @@ export class ApplicationWatch {
       if (this.#unlisted.has(path)) return;
       this.#unlisted.add(path);
       this.logger.warn(`${path} gives no access, because applications.txt doesn't name it`, {
-        remedy: COPY_ALL,
+        remedy: COPY_ALL_REMEDY,
       });
     };
     const list = readSecretList(this.folder);
@@ -94,7 +95,7 @@ export class ApplicationWatch {
       this.logger.warn(
         `${this.folder} has no applications.txt: the last one stays in force, but this member can't restart`,
         {
-          remedy: COPY_ALL,
+          remedy: COPY_ALL_REMEDY,
         },
       );
     this.#isListMissing = list === undefined;
@@ -103,7 +104,7 @@ export class ApplicationWatch {
 }
 
 /** Returns a text that changes when a file is added, deleted, written or given another mode. */
-async function stampOf(folder: string): Promise<string> {
+async function directoryFingerprint(folder: string): Promise<string> {
   const stamps: string[] = [];
   for (const file of await readdir(folder)) {
     const stats = await stat(join(folder, file)).catch(() => undefined);

@@ -1,11 +1,11 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { execFileSync } from "node:child_process";
 
-const ANSWER_MS = 5000;
+const VERSION_TIMEOUT_MS = 5000;
 
 /** Returns the version of a nats-server, or all that it prints if it names none. @throws {Error} It doesn't run. */
 export function brokerVersion(program: string): string {
-  const output = execFileSync(program, ["--version"], { encoding: "utf8", timeout: ANSWER_MS });
+  const output = execFileSync(program, ["--version"], { encoding: "utf8", timeout: VERSION_TIMEOUT_MS });
   return /v?(\d+\.\d+\.\d+)/.exec(output)?.[1] ?? output.trim();
 }
 

@@ -39,7 +39,7 @@ import { knowsRoutePools } from "./broker-version";
 /** The broker of a member, with its connections to the other members' brokers. */
 export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | "keptOut" | "id"> &
   Pick<BrokerRoutes, "connect" | "redial"> & {
-    /** See {@link NatsEntrance.gatewayWay}. `undefined`: applications connect to the broker itself. */
+    /** The gateway's direct link through the NATS proxy. `undefined` if applications connect to the broker itself. */
     readonly gatewayWay: ShortWay | undefined;
     readonly lameDuck: NatsEntrance["lameDuck"] | undefined;
     /** Whether it refuses all peers: see {@link locksPeerUrlsWhileAlone}. */
@@ -52,9 +52,9 @@ export interface MemberBrokerDependencies {
   readonly settings: MemberSettings;
   /** Last known peer URLs of the other members. */
   readonly peers: readonly string[];
-  /** Peer URLs that the broker doesn't call until `connect` names them. */
+  /** Peer URLs that the broker doesn't dial until `connect` names them. */
   readonly avoided?: readonly string[] | undefined;
-  /** A recovery waits for former members, whose peer URLs may be unknown. */
+  /** Set while a recovery waits for former members, whose peer URLs may be unknown. */
   readonly expectsMembers: boolean;
   readonly title: Omit<BrokerTitle, "member">;
   readonly logger: Logger;
@@ -82,13 +82,13 @@ export async function startMemberBroker(
     });
   for (const { text, url, remedy } of natsWeaknesses(options))
     logger.warn(`INSECURE: ${text}`, { urls: [url], remedy });
-  const routes = await routesOf(await withChosenPeerPorts(options), dependencies);
+  const routes = await createRoutes(await withChosenPeerPorts(options), dependencies);
   const cluster = parseClusterName(options.cluster);
   const applications =
     options.natsClients === undefined ? undefined : new ApplicationWatch(options.natsClients, logger);
   const inboxes = new ApplicationInboxes(cluster, applications?.logins ?? []);
-  const entrance = natsEntranceOf(options, inboxes, dependencies);
-  if (applications !== undefined && entrance === undefined)
+  const natsProxy = createNatsProxy(options, inboxes, dependencies);
+  if (applications !== undefined && natsProxy === undefined)
     logger.warn(
       "applications connect to the broker itself, so those that stop reading can exceed the memory limit",
       {
@@ -104,7 +104,7 @@ export async function startMemberBroker(
       name: serverNameOf({ ...dependencies.title, member: options.name }),
       cluster: options.cluster,
       listenUrl: options.listenNatsUrl,
-      advertisedUrl: entrance?.announcedUrl({
+      advertisedUrl: natsProxy?.announcedUrl({
         clients: options.advertiseClientUrls ?? [],
         peers: advertisedPeerUrls(options),
       }),
@@ -118,7 +118,7 @@ export async function startMemberBroker(
         ...routes.plan,
       },
     },
-    { applications: applications?.logins, anonymousPassword: entrance?.password },
+    { applications: applications?.logins, anonymousPassword: natsProxy?.password },
   );
   const broker = new BrokerProcess([program, "-c", config], {
     logger: logger.child({ service: "nats-server" }),
@@ -131,14 +131,14 @@ export async function startMemberBroker(
   });
   broker.noteLock(isLocked);
   broker.start();
-  const reload = (): Promise<void> => entrance?.betweenLogins(() => broker.reload()) ?? broker.reload();
-  let rewritten = Promise.resolve();
+  const reload = (): Promise<void> => natsProxy?.betweenLogins(() => broker.reload()) ?? broker.reload();
+  let lastRewrite = Promise.resolve();
   const reconfigure = (change: (text: string) => string): Promise<void> => {
-    const done = rewritten.then(async () => {
+    const done = lastRewrite.then(async () => {
       await replaceFileAsync(config, change(await readFile(config, "utf8")));
       await reload();
     });
-    rewritten = done.catch(() => undefined); // the caller reports it
+    lastRewrite = done.catch(() => undefined); // the caller reports it
     return done;
   };
   routes.started({
@@ -149,7 +149,7 @@ export async function startMemberBroker(
       );
     },
   });
-  let following: Timer | undefined;
+  let secretsTimer: Timer | undefined;
   return {
     get fault() {
       return broker.fault;
@@ -157,17 +157,19 @@ export async function startMemberBroker(
     get id() {
       return broker.id;
     },
-    gatewayWay: entrance?.gatewayWay(cluster),
-    lameDuck: entrance?.lameDuck,
+    gatewayWay: natsProxy?.gatewayWay(cluster),
+    lameDuck: natsProxy?.lameDuck,
     keptOut: () => broker.keptOut(),
     get isLocked() {
       return isLocked;
     },
     setAlone: (isAlone) => {
       if (!locksWhileAlone || isLocked === isAlone) return;
-      broker.noteLock((isLocked = isAlone));
+      isLocked = isAlone;
+      broker.noteLock(isLocked);
       reconfigure(isAlone ? withLockedRoutes : withOpenRoutes).catch((error: unknown) => {
-        broker.noteLock((isLocked = !isAlone)); // the next call tries again
+        isLocked = !isAlone; // the next call tries again
+        broker.noteLock(isLocked);
         logger.warn(`cannot ${isAlone ? "lock" : "open"} the peer URL`, { error });
       });
     },
@@ -176,9 +178,9 @@ export async function startMemberBroker(
     listening: async () => {
       await broker.listening();
       routes.listening?.();
-      await entrance?.listen();
+      await natsProxy?.listen();
       // At a reload, the broker closes the connections whose secrets it no longer knows.
-      following ??= applications?.follow((logins) => {
+      secretsTimer ??= applications?.follow((logins) => {
         inboxes.replace(logins);
         return reconfigure((text) => withApplications(text, cluster, logins));
       });
@@ -186,16 +188,20 @@ export async function startMemberBroker(
         logger.info("the broker serves applications", { url, admits: options.natsAdmits });
     },
     stop: async () => {
-      following?.cancel();
-      entrance?.close();
+      secretsTimer?.cancel();
+      natsProxy?.close();
       await broker.stop();
       routes.close();
     },
   };
 }
 
-/** @throws {TlsFilesError} The certificate can't be used. */
-function natsEntranceOf(
+/**
+ * Creates the NATS proxy in front of the broker, if the options have an address for it.
+ *
+ * @throws {TlsFilesError} The certificate can't be used.
+ */
+function createNatsProxy(
   options: MemberOptions,
   inboxes: ApplicationInboxes,
   { logger, revoked }: MemberBrokerDependencies,
@@ -203,8 +209,8 @@ function natsEntranceOf(
   const { natsEntranceUrl: url, listenNatsUrl: brokerUrl } = options;
   if (url === undefined) return undefined;
   const needsSecret = options.natsAdmits === "with-secret";
-  const entrance = { url, brokerUrl, needsSecret, inboxes, sharesInboxes: options.natsInboxes === "shared" };
-  if (!isEncryptedUrl(url)) return new NatsEntrance({ ...entrance, tls: undefined }, { logger });
+  const proxyOptions = { url, brokerUrl, needsSecret, inboxes, sharesInboxes: options.natsInboxes === "shared" };
+  if (!isEncryptedUrl(url)) return new NatsEntrance({ ...proxyOptions, tls: undefined }, { logger });
   const tls = tlsOptionsOf({
     ...options,
     // The gateway then finds this certificate.
@@ -213,7 +219,7 @@ function natsEntranceOf(
     advertiseClientUrls: options.advertiseClientUrls ?? [],
   });
   if (tls === undefined) throw new TypeError("the checks of the options demand a certificate for tls://");
-  return new NatsEntrance({ ...entrance, tls }, { logger, revoked });
+  return new NatsEntrance({ ...proxyOptions, tls }, { logger, revoked });
 }
 
 /**
@@ -233,7 +239,7 @@ async function withChosenPeerPorts(options: MemberOptions): Promise<MemberOption
   return { ...options, listenPeerUrls, initialAdvertisePeerUrls };
 }
 
-async function routesOf(
+async function createRoutes(
   options: MemberOptions,
   { settings, peers, avoided = [], logger, revoked }: MemberBrokerDependencies,
 ): Promise<BrokerRoutes> {

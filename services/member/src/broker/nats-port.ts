@@ -8,7 +8,7 @@ import type { NatsAccess } from "../options/nats-access";
 
 const HOST = "127.0.0.1";
 /** NATS's own port comes first, so that programs find the broker without an address. */
-export const NATS_PORTS: readonly number[] = Array.from({ length: 10 }, (_, at) => 4222 + at);
+export const NATS_PORTS: readonly number[] = Array.from({ length: 10 }, (_, offset) => 4222 + offset);
 
 export function localNatsUrl(port: number): string {
   return `nats://${HOST}:${port}`;
@@ -16,35 +16,39 @@ export function localNatsUrl(port: number): string {
 
 /** Chooses the ports of a member's broker that nobody has set. Members that start at the same time get different ones. */
 export class NatsPorts implements Disposable {
-  readonly #held = new PortReservations();
-  /** By the name of the file that notes it for the next start. */
+  readonly #reservations = new PortReservations();
+  /** The chosen ports, by the name of the file that stores each for the next start. */
   readonly #chosen = new Map<string, number>();
 
   constructor(private readonly dataDir: string) {}
 
-  /** @param isDefault Nobody has set a plain address. */
+  /**
+   * Fills in the ports that the options leave open.
+   *
+   * @param isDefault No unencrypted address was configured.
+   */
   async choose(access: NatsAccess, isDefault: boolean): Promise<NatsAccess> {
-    const { natsEntranceUrl: entrance, natsAdmits } = access;
-    if (natsAdmits === "off") return { ...access, listenNatsUrl: await this.#url("inner-port", []) };
-    const isEncrypted = entrance !== undefined && isEncryptedUrl(entrance);
+    const { natsEntranceUrl: proxyUrl, natsAdmits } = access;
+    if (natsAdmits === "off") return { ...access, listenNatsUrl: await this.#chooseUrl("inner-port", []) };
+    const isEncrypted = proxyUrl !== undefined && isEncryptedUrl(proxyUrl);
     const url = isDefault
-      ? await this.#url("nats-port", NATS_PORTS, isEncrypted ? entrance : undefined)
+      ? await this.#chooseUrl("nats-port", NATS_PORTS, isEncrypted ? proxyUrl : undefined)
       : access.listenNatsUrl;
-    if (entrance === undefined || isEncrypted) return { ...access, listenNatsUrl: url };
-    // Behind the entrance, a broker can announce only one address. Clients with a secret have always learned all of them.
+    if (proxyUrl === undefined || isEncrypted) return { ...access, listenNatsUrl: url };
+    // Behind the NATS proxy, a broker can announce only one address. Clients with a secret rely on learning all of them.
     if (natsAdmits === "with-secret" && hasSeveralAddresses(url))
       return { ...access, natsEntranceUrl: undefined };
-    return { ...access, natsEntranceUrl: url, listenNatsUrl: await this.#url("inner-port", [], url) };
+    return { ...access, natsEntranceUrl: url, listenNatsUrl: await this.#chooseUrl("inner-port", [], url) };
   }
 
-  /** Call this once the broker listens. Notes the ports for the next start. */
+  /** Stores the ports for the next start, and releases their reservations. Call this once the broker listens. */
   inUse(): void {
     for (const [file, port] of this.#chosen) writeFileSync(this.#path(file), `${port}\n`);
     this[Symbol.dispose]();
   }
 
   [Symbol.dispose](): void {
-    this.#held[Symbol.dispose]();
+    this.#reservations[Symbol.dispose]();
   }
 
   /**
@@ -52,9 +56,9 @@ export class NatsPorts implements Disposable {
    *
    * @param except An address that this process will listen on itself.
    */
-  async #url(file: string, preferred: readonly number[], except?: string): Promise<string> {
+  async #chooseUrl(file: string, preferred: readonly number[], except?: string): Promise<string> {
     const ports = [...this.#lastPort(file), ...preferred].filter((port) => !except?.endsWith(`:${port}`));
-    const port = await this.#held.choose(HOST, ports);
+    const port = await this.#reservations.choose(HOST, ports);
     this.#chosen.set(file, port);
     return localNatsUrl(port);
   }

@@ -11,7 +11,7 @@ export interface PeerKeeperDependencies {
   readonly members: () => readonly Pick<NodeMember, "id" | "name" | "peerUrls">[];
   /** Lets the broker connect to these URLs, in addition to those that it knows. */
   readonly connect: (peerUrls: readonly string[]) => void;
-  /** Gets false at each check while the cluster has other members, also ones that have not started yet, and true once they are gone. */
+  /** Called with false at each check while the cluster has other members, even ones that have not started yet, and with true once they are gone. */
   readonly setAlone: (isAlone: boolean) => void;
   readonly store: (identity: Identity) => Promise<void>;
   readonly clock: Clock;

@@ -17,16 +17,16 @@ export function sendClientsAwayWithoutQuorum(
   electionTimeoutMs: number,
   { lameDuck, status, clock, logger }: QuorumLossDependencies,
 ): Disposable {
-  // Checks are counted, not time, because this process may have stood still.
+  // This counts checks instead of time, because the process may have been paused.
   let leaderlessChecks = 0;
   let hasLogged = false;
   const timer = everyBeat(clock, CHECK_MS, () => {
     const { leader, members, witness } = status();
     leaderlessChecks = leader === undefined && members.length > 1 ? leaderlessChecks + 1 : 0;
     hasLogged &&= leaderlessChecks > 0;
-    // Clients move an election timeout before their streams would end, and don't wait for a claim that can't come.
-    const patienceMs = leaderLostAfterMs(electionTimeoutMs, witness === "open") - electionTimeoutMs;
-    const clients = lameDuck.check(leaderlessChecks * CHECK_MS > patienceMs);
+    // Clients move one election timeout before their streams would end, and don't wait for a witness claim that can't happen.
+    const graceMs = leaderLostAfterMs(electionTimeoutMs, witness === "open") - electionTimeoutMs;
+    const clients = lameDuck.check(leaderlessChecks * CHECK_MS > graceMs);
     if (clients === 0 || hasLogged) return;
     hasLogged = true;
     logger.warn("no leader is known: NATS clients that need one are sent to other members", { clients });

@@ -9,7 +9,7 @@ export interface RediallerDependencies {
   readonly members: () => readonly Pick<NodeMember, "id" | "peerUrls">[];
   /** The members that don't answer, by their ids in hexadecimal. */
   readonly unreached: () => readonly string[];
-  /** Asks the broker whether it knows no way to a member. A member that is only busy has one. */
+  /** Asks the broker whether it has no route to a member. A member that is only busy has one. */
   readonly probe: (member: MemberId, settled: (isAbsent: boolean) => void) => void;
   readonly redial: (peerUrls: readonly string[]) => void;
   readonly clock: Clock;
@@ -19,7 +19,7 @@ const CHECK_MS = 2000;
 /** The member may simply be down, so the pauses grow. */
 const PAUSES = { firstMs: CHECK_MS, maxMs: 16_000 };
 
-/** Lets the broker dial absent members anew, if their peer URLs have names. It may have given such a name up: see `RouteList`. */
+/** Makes the broker redial unreachable members whose peer URLs have host names. It may have given up on such a name: see `RouteList`. */
 export class Redialler implements Disposable {
   /** The pause before each unreached member is dialled again. */
   readonly #pauses = new Map<MemberId, { readonly backOff: BackOff; leftMs: number }>();
@@ -37,9 +37,9 @@ export class Redialler implements Disposable {
     const { members, unreached, probe, redial } = this.dependencies;
     const ids = unreached();
     const all = ids.length === 0 ? [] : members();
-    const silent = all.filter(({ id }) => ids.includes(hexId(id)));
+    const unresponsive = all.filter(({ id }) => ids.includes(hexId(id)));
     for (const id of this.#pauses.keys()) if (!ids.includes(hexId(id))) this.#pauses.delete(id);
-    for (const member of silent) {
+    for (const member of unresponsive) {
       const pause = this.#pauses.get(member.id) ?? { backOff: new BackOff(PAUSES), leftMs: 0 };
       this.#pauses.set(member.id, pause);
       pause.leftMs -= CHECK_MS;
@@ -47,13 +47,13 @@ export class Redialler implements Disposable {
       pause.leftMs = pause.backOff.next();
       // The successor of a lost member has the same peer URL, and must keep its connection.
       const isShared = (url: string): boolean =>
-        all.some((one) => one !== member && one.peerUrls.includes(url));
-      const named = member.peerUrls.filter((url) => hasName(url) && !isShared(url));
+        all.some((other) => other !== member && other.peerUrls.includes(url));
+      const named = member.peerUrls.filter((url) => hasHostName(url) && !isShared(url));
       if (named.length > 0) probe(member.id, (isAbsent) => isAbsent && redial(named));
     }
   }
 }
 
-function hasName(url: string): boolean {
+function hasHostName(url: string): boolean {
   return isUsableUrl(url) && socketPathOf(url) === undefined && isIP(parseListenUrl(url).host) === 0;
 }

@@ -7,17 +7,17 @@ import type { MemberOptions } from "../options/member-options";
 /**
  * Checks that the process can listen on each address.
  *
- * @param own Text in the command line of this member. If such a process uses the address, the member runs already, which is only a warning.
+ * @param ownCommand Text in the command line of this member. If such a process uses the address, the member runs already, which is only a warning.
  */
 export async function checkAddresses(
   planned: readonly PlannedAddress[],
-  own: string | undefined,
+  ownCommand: string | undefined,
 ): Promise<Finding[]> {
   const findings: Finding[] = [];
   for (const { flag, url } of planned) {
     const problem = await listenProblem(url);
     if (problem === undefined) findings.push(ok(flag, `${url} is free`));
-    else if (problem === "EADDRINUSE") findings.push(taken(flag, url, own));
+    else if (problem === "EADDRINUSE") findings.push(addressInUseFinding(flag, url, ownCommand));
     else if (problem === "EADDRNOTAVAIL" || problem === "ENOTFOUND")
       findings.push(
         failure(flag, {
@@ -33,10 +33,10 @@ export async function checkAddresses(
   return findings;
 }
 
-function taken(flag: string, url: string, own: string | undefined): Finding {
+function addressInUseFinding(flag: string, url: string, ownCommand: string | undefined): Finding {
   const listener = socketPathOf(url) === undefined ? listenerOf(parseListenUrl(url).port) : undefined;
   const owner = listener === undefined ? "another process" : `process ${listener.pid} (${listener.command})`;
-  if (listener !== undefined && own !== undefined && listener.command.includes(own))
+  if (listener !== undefined && ownCommand !== undefined && listener.command.includes(ownCommand))
     return warning(flag, {
       text: `${url} is taken by ${owner}: this member runs already`,
       remedy: "If you expect that, ignore this warning.",
@@ -59,7 +59,7 @@ async function listenProblem(url: string): Promise<string | undefined> {
   }
 }
 
-/** Warns of each address that whoever reaches it may use. Whether the cluster has users is known only once it runs. */
+/** Warns about each address that anyone who reaches it may use. Whether the cluster has users is known only once it runs. */
 export function checkOpenAddresses(open: readonly OpenAddress[]): Finding[] {
   return open.map(({ flag, url, isFor }) =>
     isFor === "members"

@@ -34,7 +34,7 @@ export async function checkBrokers(urls: readonly string[], tls?: BrokerTlsSetti
   );
 }
 
-/** Logs in as the process would. A node's permissions may be for one id, so only a subject is tried that all nodes have. */
+/** Logs in to the brokers as the process would. A node's permissions may be limited to one id, so this tries only a subject that all nodes may use. */
 export async function checkBrokerLogin({
   service,
   brokers,

@@ -9,7 +9,7 @@ import { filesFinding } from "./finding";
 const DAY_MS = 86_400_000;
 
 /**
- * Checks that a certificate can be used, and that others will accept it. The code of the start reads the files and judges them.
+ * Checks that a certificate can be used, and that others will accept it. The files are read and validated by the same code as at startup.
  *
  * @param nowMs Milliseconds since 1970.
  */
@@ -19,17 +19,17 @@ export async function checkCertificate(planned: PlannedCertificate, nowMs: numbe
   try {
     const { cert, ca = [] } = readTlsFiles(files);
     if (cert === undefined) return [];
-    const [own, ...authorities] = certificatesIn(Buffer.from([cert, ...ca].join("")));
-    const validity = validityFinding(flag, own!, nowMs);
+    const [leaf, ...authorities] = certificatesIn(Buffer.from([cert, ...ca].join("")));
+    const validity = validityFinding(flag, leaf!, nowMs);
     const problems = [
       validity,
       // A bundle may keep a CA that signs nothing any more. The handshake tells whether this one is needed.
       ...authorities
-        .map((each) => validityFinding(flag, each, nowMs))
+        .map((authority) => validityFinding(flag, authority, nowMs))
         .map((finding) => finding && { ...finding, state: "warning" as const }),
-      ...hosts.map((host) => hostFinding(flag, own!, host)),
+      ...hosts.map((host) => hostFinding(flag, leaf!, host)),
       validity?.state === "error" ? undefined : await handshakeFinding(flag, planned),
-      isKeyOpen(files.key!)
+      isKeyReadableByOthers(files.key!)
         ? warning(keyFlag, {
             text: `${files.key} can be read by other users of this machine`,
             remedy: `chmod 600 ${files.key}`,
@@ -37,7 +37,7 @@ export async function checkCertificate(planned: PlannedCertificate, nowMs: numbe
         : undefined,
     ].filter((finding) => finding !== undefined);
     if (problems.length > 0) return problems;
-    const until = own!.validToDate.toISOString().slice(0, 10);
+    const until = leaf!.validToDate.toISOString().slice(0, 10);
     return [ok(flag, `${files.cert} is valid until ${until}, and has its key`)];
   } catch (error) {
     if (!(error instanceof TlsFilesError)) throw error;
@@ -46,16 +46,16 @@ export async function checkCertificate(planned: PlannedCertificate, nowMs: numbe
 }
 
 /** @returns `undefined` if the certificate is valid for longer. */
-export function validityFinding(flag: string, each: X509Certificate, nowMs: number): Finding | undefined {
-  const name = each.subject.replaceAll("\n", ", ") || `certificate ${each.serialNumber}`;
-  const from = new Date(each.validFrom).getTime();
-  const days = (new Date(each.validTo).getTime() - nowMs) / DAY_MS;
+export function validityFinding(flag: string, certificate: X509Certificate, nowMs: number): Finding | undefined {
+  const name = certificate.subject.replaceAll("\n", ", ") || `certificate ${certificate.serialNumber}`;
+  const from = new Date(certificate.validFrom).getTime();
+  const days = (new Date(certificate.validTo).getTime() - nowMs) / DAY_MS;
   if (nowMs < from)
     return failure(flag, {
       text: `${name} is not valid before ${new Date(from).toISOString()}`,
       remedy: "Check the clock of this machine, or wait.",
     });
-  if (days < 0) return failure(flag, { text: `${name} has expired on ${each.validTo}`, remedy: "Renew it." });
+  if (days < 0) return failure(flag, { text: `${name} has expired on ${certificate.validTo}`, remedy: "Renew it." });
   if (days < CERTIFICATE_DAYS_MIN)
     return warning(flag, {
       text: `${name} expires in ${Math.floor(days)} days`,
@@ -64,10 +64,10 @@ export function validityFinding(flag: string, each: X509Certificate, nowMs: numb
   return undefined;
 }
 
-function hostFinding(flag: string, own: X509Certificate, host: string): Finding | undefined {
-  if (isForHost(own, host)) return undefined;
+function hostFinding(flag: string, leaf: X509Certificate, host: string): Finding | undefined {
+  if (isForHost(leaf, host)) return undefined;
   return failure(flag, {
-    text: `${host} is advertised, and the certificate is for ${own.subjectAltName ?? "no host"}, so others would refuse it`,
+    text: `${host} is advertised, and the certificate is for ${leaf.subjectAltName ?? "no host"}, so others would refuse it`,
     remedy:
       "Make a certificate that has this host in its subject alternative names, or advertise another host.",
   });
@@ -105,7 +105,7 @@ async function handshakeFinding(
   });
 }
 
-function isKeyOpen(key: string): boolean {
+function isKeyReadableByOthers(key: string): boolean {
   // eslint-disable-next-line quorate/no-blocking-calls -- runs only in a command
   return (statSync(key).mode & 0o044) !== 0;
 }

@@ -26,8 +26,9 @@ export interface PlannedAddress {
   readonly url: string;
 }
 
+/** An address that other machines can reach without a certificate. */
 export interface OpenAddress extends PlannedAddress {
-  /** Who connects there. Only clients can also be kept out by users. */
+  /** Who connects there. Only clients can also be kept out by authentication. */
   readonly isFor: "clients" | "members";
 }
 
@@ -37,7 +38,7 @@ export interface PlannedCertificate {
   readonly files: TlsFiles;
   /** Advertised hosts, for which the certificate must be valid. */
   readonly hosts: readonly string[];
-  /** What the certificate is to the other members, who verify it by the same files. Empty if it is for clients. */
+  /** The TLS roles in which the certificate is presented to other members, who verify it with the same files. Empty if it is for clients. */
   readonly peerRoles: readonly ("client" | "server")[];
   /** Names that the other members demand, if they have the same flags as this one. */
   readonly allowedNames?: AllowedNames;
@@ -74,7 +75,7 @@ export interface PlannedData {
   readonly quotaBytes: number;
   /** Only for `quorate member`. */
   readonly member: { readonly name: string; readonly cluster: string } | undefined;
-  /** Only for `quorate member`: the directory that it was given, in which `dir` may lie. */
+  /** Only for `quorate member`: its `--data-dir`, in which `dir` may lie. */
   readonly given?: FolderOptions;
 }
 

@@ -14,30 +14,24 @@ import { refusalsOf } from "../takeover/left-by-etcd";
 import { folderToTakeOver, FREE_BYTES_MIN, isEtcdRunning, readRunningEtcd } from "../takeover/prepare";
 import { HALF_MADE, judgePrepared, type PreparedVerdict } from "../takeover/prepared-record";
 
-/**
- * Stopping, starting, the ballot and the election. With these three figures, the estimate without a preparation is 1.2 to 2 times
- * the restore of an etcd snapshot in tests/performance/RESULTS.md. That leaves room for slower machines.
- */
+/** The fixed part of a takeover's downtime: stopping, starting, the ballot and the election. With this and the next two figures, the estimate without a preparation is 1.2 to 2 times the restore of an etcd snapshot in tests/performance/RESULTS.md. That leaves a margin for slower machines. */
 const SWITCH_SECONDS = 4;
 const BYTES_PER_SECOND = 60 * 1024 * 1024;
 const ROWS_PER_SECOND = 50_000;
-/** A store needs more than its rows while it merges its files. */
-const ROOM_FACTOR = 1.5;
+/** A store needs more disk space than its rows during RocksDB compactions. */
+const DISK_SPACE_FACTOR = 1.5;
 const SAMPLES = 16;
 const SAMPLE_ROWS = 64;
 /** What bbolt needs for a row besides its value. */
 const ROW_OVERHEAD_BYTES = 40;
-const PREPARE = "Run `quorate takeover prepare` on every member, shortly before the switch or with --follow.";
+const PREPARE_REMEDY = "Run `quorate takeover prepare` on every member, shortly before the switch or with --follow.";
 
-interface Work {
+interface ConversionCost {
   readonly bytes: number;
   readonly seconds: number;
 }
 
-/**
- * Tells whether a member with these options could take the place of the etcd on this machine, and what that would cost. Changes nothing.
- * Checks of the machine and the addresses are named only if they fail.
- */
+/** Checks whether a member with these options could take over the etcd on this machine, and what that would cost. Changes nothing. Checks of the machine and the addresses are reported only if they fail. */
 export async function checkTakeover(options: MemberOptions): Promise<Finding[]> {
   const plan = planOfMember(options);
   const { findings, isRunning } = await checkFolder(options);
@@ -46,10 +40,10 @@ export async function checkTakeover(options: MemberOptions): Promise<Finding[]> 
     ...(plan.peers === undefined ? [] : checkPeerFiles(plan.peers)),
   ];
   // A running etcd uses all addresses but the broker's. Without --listen-nats-url, the member chooses a free port for the broker.
-  const free = plan.listens.filter(({ flag, url }) =>
+  const mustBeFree = plan.listens.filter(({ flag, url }) =>
     flag === "--listen-nats-url" ? url === options.givenNatsUrl : !isRunning,
   );
-  const machine = [...checkPrograms(plan), ...(await checkAddresses(free, undefined))];
+  const machine = [...checkPrograms(plan), ...(await checkAddresses(mustBeFree, undefined))];
   return withoutRepeats([
     ...findings,
     ...(certificates.length === 0 ? [ok("certificates", "no files are in use")] : certificates),
@@ -62,7 +56,7 @@ async function checkFolder(options: MemberOptions): Promise<{ findings: Finding[
     const folder = folderToTakeOver(options);
     const etcd = await readRunningEtcd(options, undefined);
     const isRunning = await isEtcdRunning(etcd.databasePath);
-    return { findings: findingsOf(etcd, options, { folder, isRunning }), isRunning };
+    return { findings: etcdDataFindings(etcd, options, { folder, isRunning }), isRunning };
   } catch (error) {
     const isDenied = (error as NodeJS.ErrnoException).code === "EACCES";
     const remedy = isDenied ? "Run this as the user of etcd." : "See docs/tasks/coming-from-etcd.md.";
@@ -71,28 +65,28 @@ async function checkFolder(options: MemberOptions): Promise<{ findings: Finding[
   }
 }
 
-function findingsOf(
+function etcdDataFindings(
   etcd: EtcdFolder,
   options: MemberOptions,
   { folder, isRunning }: { readonly folder: string; readonly isRunning: boolean },
 ): Finding[] {
   const verdict = judgePrepared(folder, etcd);
   const copied = verdict.kind === "usable" ? verdict.record.progress.revision : 0;
-  const { revision, all, rest } = etcd.withStore((store) => {
-    const whole = workOf(store);
-    const share = copied >= store.revision ? 0 : 1 - store.history.shareBefore(copied + 1);
+  const { revision, all, rest: remaining } = etcd.withStore((store) => {
+    const total = estimateCost(store);
+    const remainingFraction = copied >= store.revision ? 0 : 1 - store.history.shareBefore(copied + 1);
     return {
       revision: store.revision,
-      all: whole,
-      rest: { bytes: share * whole.bytes, seconds: share * whole.seconds },
+      all: total,
+      rest: { bytes: remainingFraction * total.bytes, seconds: remainingFraction * total.seconds },
     };
   });
   const { length } = etcd.members.all;
-  const facts = `${length} member${length === 1 ? "" : "s"}, revision ${revision}, ${mebibytes(all.bytes)}`;
+  const summary = `${length} member${length === 1 ? "" : "s"}, revision ${revision}, ${mebibytes(all.bytes)}`;
   const unprepared = `about ${Math.round(SWITCH_SECONDS + all.seconds)} s without a preparation`;
-  const now = copied > 0 ? `, ${Math.round(SWITCH_SECONDS + rest.seconds)} s with what is prepared now` : "";
+  const now = copied > 0 ? `, ${Math.round(SWITCH_SECONDS + remaining.seconds)} s with what is prepared now` : "";
   return [
-    ok("data of etcd", `${String(etcd)}, ${isRunning ? "running" : "stopped"}: ${facts}`),
+    ok("data of etcd", `${String(etcd)}, ${isRunning ? "running" : "stopped"}: ${summary}`),
     ...refusalsOf(etcd).map((why) => {
       const [, text = why, remedy = ""] =
         /^(.*?)\.(?: Nothing was changed\.)?(?: ([A-Z].*))?$/s.exec(why) ?? [];
@@ -102,7 +96,7 @@ function findingsOf(
       });
     }),
     ...checkWritable(folder),
-    roomFinding(folder, rest.bytes),
+    diskSpaceFinding(folder, remaining.bytes),
     ...quotaFindings(all.bytes, storeOptionsOf(options).quotaBytes),
     preparedFinding(verdict, revision),
     ok(
@@ -112,15 +106,16 @@ function findingsOf(
   ];
 }
 
-/** An upper estimate, because free pages count, too. */
-function workOf({ reader: { meta }, history, revision }: EtcdStore): Work {
+/** Estimates the cost of converting the whole database. It is an upper bound, because free pages count too. */
+function estimateCost({ reader: { meta }, history, revision }: EtcdStore): ConversionCost {
   let rows = 0;
   let sampled = 0;
   for (let sample = 0; sample < SAMPLES; sample += 1) {
     const end = rows + SAMPLE_ROWS;
     for (const { row } of history.changes(Math.floor((revision * sample) / SAMPLES))) {
       sampled += row.value.length + ROW_OVERHEAD_BYTES;
-      if ((rows += 1) === end) break;
+      rows += 1;
+      if (rows === end) break;
     }
   }
   const bytes = meta.highWater * meta.pageBytes;
@@ -128,9 +123,9 @@ function workOf({ reader: { meta }, history, revision }: EtcdStore): Work {
   return { bytes, seconds: bytes / BYTES_PER_SECOND + allRows / ROWS_PER_SECOND };
 }
 
-function roomFinding(folder: string, bytes: number): Finding {
+function diskSpaceFinding(folder: string, bytes: number): Finding {
   const { freeBytes } = fileSystemOf(folder);
-  const needed = ROOM_FACTOR * bytes + FREE_BYTES_MIN;
+  const needed = DISK_SPACE_FACTOR * bytes + FREE_BYTES_MIN;
   const text = `up to ${mebibytes(needed)} more are needed, and ${mebibytes(freeBytes)} are free`;
   if (freeBytes >= needed) return ok("room", text);
   const remedy = "Make room on this disk. After `etcdctl defrag`, the estimate leaves out etcd's free pages.";
@@ -145,11 +140,11 @@ function quotaFindings(bytes: number, quotaBytes: number): Finding[] {
 
 function preparedFinding(verdict: PreparedVerdict, revision: number): Finding {
   const subject = "prepared data";
-  if (verdict.kind === "none") return warning(subject, { text: "there are none", remedy: PREPARE });
+  if (verdict.kind === "none") return warning(subject, { text: "there are none", remedy: PREPARE_REMEDY });
   if (verdict.kind === "usable") {
     const copied = verdict.record.progress.revision;
     return ok(subject, `up to revision ${copied}; ${revision - copied} revisions are newer`);
   }
   const why = verdict.kind === "unusable" ? verdict.why : HALF_MADE;
-  return warning(subject, { text: `a member would convert anew, because ${why}`, remedy: PREPARE });
+  return warning(subject, { text: `a member would convert anew, because ${why}`, remedy: PREPARE_REMEDY });
 }

@@ -32,7 +32,7 @@ export function checkDataDirectory(data: PlannedData): Finding[] {
   const advice = fileSystemAdvice(kind);
   const space = freeSpaceAdvice(fileSystem, quotaBytes, usedBytes(dir));
   return [
-    ...((data.given && changeOf(data.given)) ?? contentOf(data)),
+    ...((data.given && directoryChangeFindings(data.given)) ?? contentFindings(data)),
     ...permissionFindings(dir),
     advice === undefined
       ? ok("file system", kind)
@@ -43,7 +43,11 @@ export function checkDataDirectory(data: PlannedData): Finding[] {
   ];
 }
 
-/** @returns Only a failure. */
+/**
+ * Returns a failure if the directory can't be written, and otherwise nothing.
+ *
+ * @returns Only a failure.
+ */
 export function checkWritable(dir: string): Finding[] {
   const { path } = fileSystemOf(dir);
   try {
@@ -62,22 +66,26 @@ export function checkWritable(dir: string): Finding[] {
   return [];
 }
 
-/** @returns `undefined` if the next start goes on with the data of the last one. */
-function changeOf(given: FolderOptions): Finding[] | undefined {
+/**
+ * Reports whether the directory's `member/` was replaced or removed. `undefined` if the next start continues with the data of the last one.
+ *
+ * @returns `undefined` if the next start goes on with the data of the last one.
+ */
+function directoryChangeFindings(options: FolderOptions): Finding[] | undefined {
   const remedy = "See docs/troubleshooting/members.md.";
   try {
-    const verdict = verdictOn(given);
+    const verdict = verdictOn(options);
     if (verdict.kind === "refused")
-      return [failure(SUBJECT, { text: problemTextIn(given.folder, verdict.problem), remedy })];
+      return [failure(SUBJECT, { text: problemTextIn(options.folder, verdict.problem), remedy })];
     if (verdict.kind !== "outdated") return undefined;
-    const text = `in ${given.folder}, ${FOLDER_CHANGE_TEXTS[verdict.change]}, so the next start leaves the former data behind`;
+    const text = `in ${options.folder}, ${FOLDER_CHANGE_TEXTS[verdict.change]}, so the next start leaves the former data behind`;
     return [warning(SUBJECT, { text, remedy: "If that is not meant, put the former member/ back." })];
   } catch (error) {
     return [failure(SUBJECT, { text: messageOf(error), remedy })];
   }
 }
 
-function contentOf({ dir, nodeDir, member }: PlannedData): Finding[] {
+function contentFindings({ dir, nodeDir, member }: PlannedData): Finding[] {
   const fence = fenceOf(nodeDir);
   if (fence !== undefined)
     return [
@@ -88,7 +96,7 @@ function contentOf({ dir, nodeDir, member }: PlannedData): Finding[] {
     ];
   if (!existsSync(dir)) return [ok(SUBJECT, `${dir} will be made`)];
   try {
-    if (member === undefined) return [ok(SUBJECT, `${dir} can be written${logEndIn(nodeDir)}`)];
+    if (member === undefined) return [ok(SUBJECT, `${dir} can be written${describeLogEnd(nodeDir)}`)];
     const stored = readMember(dir);
     if (stored === undefined) return [ok(SUBJECT, `${dir} belongs to no member yet`)];
     const { name, cluster, hasRun } = stored;
@@ -101,7 +109,7 @@ function contentOf({ dir, nodeDir, member }: PlannedData): Finding[] {
       ];
     const own = ok(
       SUBJECT,
-      `${dir} is that of ${name}${hasRun ? `, which has run${logEndIn(nodeDir)}` : ""}`,
+      `${dir} is that of ${name}${hasRun ? `, which has run${describeLogEnd(nodeDir)}` : ""}`,
     );
     if (cluster === member.cluster) return [own];
     const text = `${dir} belongs to a member of the cluster ${cluster}, so --initial-cluster-token ${member.cluster} has no effect`;
@@ -112,7 +120,7 @@ function contentOf({ dir, nodeDir, member }: PlannedData): Finding[] {
 }
 
 /** An operator with several old copies needs the end of each log: the best copy has the highest term, then the highest index. */
-function logEndIn(nodeDir: string): string {
+function describeLogEnd(nodeDir: string): string {
   const end = anchorOf(nodeDir)?.last;
   return end === undefined ? "" : `: its log ends with entry ${end.index} of term ${end.term}`;
 }

@@ -6,7 +6,7 @@ export interface Listener {
   readonly command: string;
 }
 
-const LISTENING = "0A";
+const TCP_STATE_LISTEN = "0A";
 
 /** Returns the process that listens on a TCP port. Works only on Linux, and only for processes that this user may inspect. */
 export function listenerOf(port: number): Listener | undefined {
@@ -14,7 +14,7 @@ export function listenerOf(port: number): Listener | undefined {
     const sockets = new Set(["/proc/net/tcp", "/proc/net/tcp6"].flatMap((table) => inodesOf(table, port)));
     if (sockets.size === 0) return undefined;
     for (const name of readdirSync("/proc").filter((entry) => /^\d+$/.test(entry)))
-      if (holdsOneOf(name, sockets)) return { pid: Number(name), command: commandOf(name) };
+      if (hasAnySocket(name, sockets)) return { pid: Number(name), command: commandOf(name) };
   } catch {
     // no /proc
   }
@@ -23,26 +23,26 @@ export function listenerOf(port: number): Listener | undefined {
 
 /** Reads /proc/net/tcp. Columns: slot, local address (HEX_IP:HEX_PORT), remote address, state, …, and the inode as the tenth. */
 function inodesOf(table: string, port: number): string[] {
-  const wanted = `:${port.toString(16).toUpperCase().padStart(4, "0")}`;
+  const portSuffix = `:${port.toString(16).toUpperCase().padStart(4, "0")}`;
   return readFileSync(table, "utf8")
     .split("\n")
     .slice(1)
     .map((line) => line.trim().split(/\s+/))
-    .filter(([, local = "", , state]) => local.endsWith(wanted) && state === LISTENING)
+    .filter(([, local = "", , state]) => local.endsWith(portSuffix) && state === TCP_STATE_LISTEN)
     .map((columns) => `socket:[${columns[9]}]`);
 }
 
-function holdsOneOf(pid: string, sockets: ReadonlySet<string>): boolean {
+function hasAnySocket(pid: string, sockets: ReadonlySet<string>): boolean {
   try {
     const folder = `/proc/${pid}/fd`;
-    return readdirSync(folder).some((fd) => sockets.has(targetOf(`${folder}/${fd}`)));
+    return readdirSync(folder).some((fd) => sockets.has(tryReadLink(`${folder}/${fd}`)));
   } catch {
     return false; // the process has ended, or belongs to another user
   }
 }
 
 /** A descriptor may have been closed since it was listed. That must not end the search among the others. */
-function targetOf(link: string): string {
+function tryReadLink(link: string): string {
   try {
     return readlinkSync(link);
   } catch {

@@ -12,8 +12,8 @@ export interface PlannedPeers {
 }
 
 const SUBJECT = "other members";
-/** The member doesn't run, or can't be reached. */
-const ABSENT = new Set([
+/** Error codes that mean that the member isn't running, or can't be reached. */
+const UNREACHABLE_CODES = new Set([
   "ECONNREFUSED",
   "ENOENT",
   "EHOSTUNREACH",
@@ -28,23 +28,23 @@ const ABSENT = new Set([
  * other.
  */
 export async function checkPeers({ urls, options }: PlannedPeers): Promise<Finding[]> {
-  const ofFiles = checkPeerFiles({ urls, options });
-  if (ofFiles.length > 0) return ofFiles;
-  const greetings = new Greetings(options, urls);
-  const found = await Promise.all(urls.map((url) => greetings.of(url, ANSWER_MS)));
-  const problems = found.map((greeting) => ("server" in greeting ? undefined : greeting));
-  const isAbsent = (problem: NodeJS.ErrnoException | undefined): boolean => ABSENT.has(problem?.code ?? "");
-  if (urls.length > 0 && problems.every(isAbsent))
+  const fileFindings = checkPeerFiles({ urls, options });
+  if (fileFindings.length > 0) return fileFindings;
+  const serverInfoReader = new Greetings(options, urls);
+  const results = await Promise.all(urls.map((url) => serverInfoReader.of(url, ANSWER_MS)));
+  const problems = results.map((result) => ("server" in result ? undefined : result));
+  const isUnreachable = (problem: NodeJS.ErrnoException | undefined): boolean => UNREACHABLE_CODES.has(problem?.code ?? "");
+  if (urls.length > 0 && problems.every(isUnreachable))
     return [
       ok(
         SUBJECT,
         "none answers yet; an initial member waits for all others, a member with data for a majority",
       ),
     ];
-  return urls.map((url, at) => {
-    const problem = problems[at];
+  return urls.map((url, index) => {
+    const problem = problems[index];
     if (problem === undefined) return ok(SUBJECT, `${url} answers`);
-    if (isAbsent(problem))
+    if (isUnreachable(problem))
       return warning(SUBJECT, {
         text: `${url}: no answer (${messageOf(problem)}), while others answer`,
         remedy: "Check that this member runs, and that no firewall blocks the connection.",

@@ -6,7 +6,7 @@ import { ANSWER_MS } from "./finding";
 /** Returns the members of the process's cluster; an empty list if the cluster doesn't run or doesn't answer. */
 export async function runningMembers({ cluster }: Pick<CheckPlan, "cluster">): Promise<readonly Member[]> {
   const answers = await Promise.allSettled(cluster.natsUrl.map((url) => askBroker(url, ANSWER_MS)));
-  const servers = cluster.natsUrl.filter((_, at) => answers[at]!.status === "fulfilled");
+  const servers = cluster.natsUrl.filter((_, index) => answers[index]!.status === "fulfilled");
   if (servers.length === 0) return [];
   try {
     await using client = await QuorateClient.connect({

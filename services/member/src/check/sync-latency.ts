@@ -10,11 +10,11 @@ const SYNCS_MAX = 500;
 /** A slower disk delays heartbeats and causes elections. etcd's documentation has the same limit. */
 const P99_MS_MAX = 10;
 
-/** Measures the sync latency of the data directory's disk. @param forMs Longest time for the measurement, in milliseconds. */
-export function checkSyncLatency(dataDir: string, forMs: number): Finding {
+/** Measures the sync latency of the data directory's disk. @param durationMs Longest time for the measurement, in milliseconds. */
+export function checkSyncLatency(dataDir: string, durationMs: number): Finding {
   const path = join(fileSystemOf(dataDir).path, `.quorate-check-${process.pid}`);
   try {
-    const times = measure(path, forMs);
+    const times = measure(path, durationMs);
     const median = quantile(times, 0.5);
     const p99 = quantile(times, 0.99);
     const text = `${p99.toFixed(1)} ms at the 99th percentile, ${median.toFixed(1)} ms at the median, of ${times.length} syncs`;
@@ -34,12 +34,12 @@ export function checkSyncLatency(dataDir: string, forMs: number): Finding {
 }
 
 /** Returns the time of each sync in milliseconds, sorted. */
-function measure(path: string, forMs: number): number[] {
+function measure(path: string, durationMs: number): number[] {
   const file = openSync(path, "wx", 0o600);
   try {
     const block = Buffer.alloc(BLOCK_BYTES, 0x51);
     const times: number[] = [];
-    const until = performance.now() + forMs;
+    const until = performance.now() + durationMs;
     do {
       writeSync(file, block);
       const from = performance.now();
@@ -52,6 +52,6 @@ function measure(path: string, forMs: number): number[] {
   }
 }
 
-function quantile(sorted: readonly number[], part: number): number {
-  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * part))]!;
+function quantile(sorted: readonly number[], fraction: number): number {
+  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * fraction))]!;
 }

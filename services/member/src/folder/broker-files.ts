@@ -31,7 +31,7 @@ export function brokerCredentialsPath(dataDir: string, name: "member" | "admin" 
 export interface ApplicationAccess {
   /** The applications with a secret. With this list, all applications need one. */
   readonly applications?: readonly BrokerLogin[] | undefined;
-  /** The entrance's password. Without an entrance, everybody needs a secret. */
+  /** The password with which the NATS proxy logs in anonymous clients. Without a proxy, everybody needs a secret. */
   readonly anonymousPassword?: string | undefined;
 }
 

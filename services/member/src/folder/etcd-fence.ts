@@ -9,7 +9,7 @@ import { syncDirectory } from "@quorate/files";
  */
 const FENCE_FILE = "proxy";
 
-const TEXT = `This file keeps etcd from starting in this directory.
+const FENCE_TEXT = `This file keeps etcd from starting in this directory.
 
 Quorate has the data here. etcd can't read them, and would serve old data or none.
 A file member/snap/db here is out of date, and is no backup. Use "etcdctl snapshot save".
@@ -21,11 +21,11 @@ export function fenceOffEtcd(folder: string): void {
   const path = join(folder, FENCE_FILE);
   if (existsSync(path)) return;
   // Only the name counts, so a text that a crash cuts short does no harm.
-  writeFileSync(path, TEXT, { mode: 0o600 });
+  writeFileSync(path, FENCE_TEXT, { mode: 0o600 });
   syncDirectory(folder);
 }
 
-/** False after the way back to etcd, whose database is then current again. */
+/** Whether etcd is kept from starting here. It is false after a rollback to etcd, whose database is then current again. */
 export function isEtcdFencedOff(folder: string): boolean {
   return existsSync(join(folder, FENCE_FILE));
 }

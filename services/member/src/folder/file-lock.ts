@@ -7,7 +7,7 @@ const NO_WAIT = 4;
 
 let flock: ((descriptor: number, operation: number) => number) | undefined;
 
-/** Node has no locks on files, hence the call of the C library. */
+/** Loads `flock` from the C library, because Node has no file locks. */
 export async function loadFileLocks(): Promise<void> {
   flock ??= (await import("koffi")).load(null).func("int flock(int, int)") as NonNullable<typeof flock>;
 }

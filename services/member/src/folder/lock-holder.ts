@@ -4,10 +4,7 @@ import { readFileSync, statSync } from "node:fs";
 /** "1: FLOCK  ADVISORY  WRITE 1234 fe:00:131081 0 EOF": process, device (major and minor number in hexadecimal) and inode. */
 const FILE_LOCK = /\b(?:FLOCK|POSIX)\s+\S+\s+WRITE\s+(-?\d+)\s+([0-9a-f]+):([0-9a-f]+):(\d+)\s/;
 
-/**
- * Returns the id of a process that has locked `path`, as etcd and RocksDB do with their databases. Returns `undefined` also where the
- * platform does not tell. Then the taken ports keep two programs from running on one directory.
- */
+/** Returns the id of a process that has locked `path`, as etcd and RocksDB do with their databases. Also returns `undefined` if the platform doesn't tell. Then only the ports in use keep two programs from running on one directory. */
 export function lockHolder(path: string): number | undefined {
   try {
     const { ino, dev } = statSync(path, { bigint: true });
@@ -15,8 +12,8 @@ export function lockHolder(path: string): number | undefined {
     const major = ((dev >> 8n) & 0xfffn) | ((dev >> 32n) & 0xfffff000n);
     const minor = (dev & 0xffn) | ((dev >> 12n) & 0xffffff00n);
     for (const line of readFileSync("/proc/locks", "utf8").split("\n")) {
-      const [, holder, ...place] = FILE_LOCK.exec(line) ?? [];
-      const [lockedMajor, lockedMinor, inode] = place;
+      const [, holder, ...fileId] = FILE_LOCK.exec(line) ?? [];
+      const [lockedMajor, lockedMinor, inode] = fileId;
       if (inode !== String(ino)) continue;
       if (BigInt(`0x${lockedMajor}`) === major && BigInt(`0x${lockedMinor}`) === minor) return Number(holder);
     }

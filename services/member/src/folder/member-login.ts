@@ -56,8 +56,8 @@ export function memberLogin(
   const dataDir = ownDirectoryIn(folder);
   try {
     const config = readFileSync(join(dataDir, "broker", "nats-server.conf"), "utf8");
-    const entrance = address === "public" ? /^# entrance: nats:\/\/(.*)$/m.exec(config) : null;
-    const listen = (entrance ?? /^listen: "(.*)"$/m.exec(config))?.[1];
+    const proxyMatch = address === "public" ? /^# entrance: nats:\/\/(.*)$/m.exec(config) : null;
+    const listen = (proxyMatch ?? /^listen: "(.*)"$/m.exec(config))?.[1];
     const member = readMember(dataDir);
     if (listen === undefined || member === undefined) return undefined;
     const brokerCredentials = brokerCredentialsPath(dataDir, user);

@@ -14,7 +14,7 @@ export function ownerOf(path: string): Owner {
   return existsSync(path) ? statSync(path) : ownerOf(dirname(path));
 }
 
-/** If root runs this, it goes on as this user, with the user's groups. */
+/** If this process runs as root, switches it to this user and the user's groups. */
 export async function becomeUser({ uid, gid }: Owner): Promise<void> {
   if (process.getuid?.() !== 0 || uid === 0) return;
   // That user may be unable to read the program's files.

@@ -5,7 +5,7 @@ import { FOUNDING_FILE, freeFormerName, RECORD_FILE, moveInto } from "@quorate/m
 import { namesIn } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
 
-/** Puts an initial member's first data in place of `member/`. An initial member that is killed before the rename is like one that has lost its disk. */
+/** Replaces `member/` with an initial member's staged data. An initial member that is killed before the rename is like one that has lost its disk. */
 export async function replaceNodeDirectory(nodeDir: string, staged: string, logger: Logger): Promise<void> {
   const dataDir = dirname(nodeDir);
   if (namesIn(nodeDir).every((file) => [RECORD_FILE, FOUNDING_FILE].includes(file)))

@@ -17,21 +17,21 @@ export function brokerClusterOf(cluster: string, clusterId: bigint): string {
   return isSeparated(clusterId) ? `${cluster}~${hexId(clusterId)}` : cluster;
 }
 
-/** Returns the name under which a clone of a cluster makes itself known to its original. */
+/** Returns the broker cluster name with which a clone of a cluster announces itself to its original. */
 export function cloneNameOf(brokerCluster: string): string {
   return `${brokerCluster}~copy`;
 }
 
-/** Returns the name under which a member calls another cluster to give it a report. */
+/** Encodes a split-brain report as the broker cluster name with which a member dials the other cluster. */
 export function sideReportNameOf({ state, from, about, orderedAt }: SideReport): string {
   return ["claim", SIDE_STATE_NAMES[state], hexId(from), hexId(about), orderedAt].join("~");
 }
 
 /** The reverse of {@link sideReportNameOf}. */
 export function sideReportIn(name: string): SideReport | undefined {
-  const [, told, from, about, at] = SIDE_REPORT.exec(name) ?? [];
-  const state = parseSideState(told);
-  return state && { state, from: parseHexId(from!), about: parseHexId(about!), orderedAt: Number(at) };
+  const [, stateName, from, about, orderedAt] = SIDE_REPORT.exec(name) ?? [];
+  const state = parseSideState(stateName);
+  return state && { state, from: parseHexId(from!), about: parseHexId(about!), orderedAt: Number(orderedAt) };
 }
 
 /** The reverse of `brokerClusterOf`. @returns `undefined` if no member names its broker like this. */
@@ -40,7 +40,7 @@ export function brokerNameOf(brokerCluster: string): BrokerName | undefined {
   return cluster === undefined ? undefined : { cluster, brokerCluster };
 }
 
-/** What a member tells through the name of its broker. That name is all that a broker tells a peer which it keeps out. */
+/** What a member encodes in its broker's server name. That name is all that a broker reveals to a peer that it rejects. */
 export interface BrokerTitle {
   readonly member: string;
   /** The clusters that the member's cluster replaces. */
@@ -55,20 +55,17 @@ export function serverNameOf({ member, ancestors, etcdClusterId }: BrokerTitle):
   );
 }
 
-/** The reverse of {@link serverNameOf}, for the name as a broker tells it. */
+/** The reverse of {@link formatServerName}, for the name as a broker reports it. */
 export function titleIn(serverName: string): BrokerTitle {
   const etcdId = LAST_ETCD_TAG.exec(serverName)?.[1];
   return {
     member: unescape(serverName.replace(TAGS, "")),
-    ancestors: ancestorsIn(serverName),
+    ancestors: parseAncestorsTag(serverName),
     etcdClusterId: etcdId === undefined ? undefined : parseHexId(etcdId),
   };
 }
 
-/**
- * The first part has the ids of the ancestors. The second part, in version 1, has their marks and forks, with 0 for what is unknown. The time
- * of the recovery, a 1 for a failover, a 1 for a recovery in place, and the next revision come last.
- */
+/** Encodes the ancestors for the server name. The first part has their ids. The second part, in version 1, has their nonces (`mark`) and forks, with 0 for what is unknown. The time of the recovery, a 1 for a failover, a 1 for a recovery in place, and the next revision come last. */
 function ancestorsTag(ancestors: readonly Ancestor[]): string {
   if (ancestors.length === 0) return "";
   const details = ancestors.map(
@@ -83,11 +80,11 @@ function ancestorsTag(ancestors: readonly Ancestor[]): string {
 }
 
 /** The reverse of `ancestorsTag`. */
-function ancestorsIn(serverName: string): Ancestor[] {
+function parseAncestorsTag(serverName: string): Ancestor[] {
   const [, ids, details = ""] = ANCESTORS_TAG.exec(serverName) ?? [];
-  return (ids?.split("_") ?? []).map((id, at) => {
+  return (ids?.split("_") ?? []).map((id, position) => {
     const [mark = 0, term = 0, index = 0, revision = 0, replacedAt, failover, inPlace, nextRevision = 0] =
-      details.split("_")[at]?.split("-").map(Number) ?? [];
+      details.split("_")[position]?.split("-").map(Number) ?? [];
     return {
       clusterId: parseHexId(id),
       mark: mark || undefined,

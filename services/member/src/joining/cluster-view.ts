@@ -26,10 +26,10 @@ export class ClusterView {
     this.#subjects = new Subjects(cluster);
   }
 
-  /** Returns `undefined` if no majority confirms the list. While no gateway runs, it does so at once. */
+  /** Returns the member list, or `undefined` if no majority confirms it. While no gateway runs, it returns at once. */
   async confirmed(): Promise<MemberList | undefined> {
     const { cluster, transport } = this;
-    if ((await this.#answerOf(this.#subjects.api("cluster", "memberlist"))) === undefined) return undefined;
+    if ((await this.#request(this.#subjects.api("cluster", "memberlist"))) === undefined) return undefined;
     const client = new QuorateClient({ cluster, timeoutMs: TIMEOUT_MS }, { transport });
     try {
       const members = (await client.members()).map((member) => ({
@@ -46,19 +46,19 @@ export class ClusterView {
     return askForReports({ transport: this.transport, subjects: this.#subjects }, known);
   }
 
-  /** A member has no user. While authentication is on, it asks the leader in place of a gateway. */
+  /** Gets the member list from the leader instead of a gateway. That is needed while authentication is on, because a member has no user. */
   async #leaderStatus(): Promise<NodeStatus | undefined> {
-    const notice = await this.#answerOf(this.#subjects.leader);
+    const notice = await this.#request(this.#subjects.leader);
     const leader = notice && decodeLeaderNotice(notice).leader;
     if (leader === undefined) return undefined;
     // A read without keys confirms that it still leads.
-    const nothing = encodeReadRequest({ reads: [], serializable: false });
-    const confirmation = await this.#answerOf(this.#subjects.node(leader, "read"), nothing);
+    const emptyRead = encodeReadRequest({ reads: [], serializable: false });
+    const confirmation = await this.#request(this.#subjects.node(leader, "read"), emptyRead);
     if (confirmation === undefined || decodeNodeAnswer(confirmation).kind !== "results") return undefined;
     return askForStatus(leader, { transport: this.transport, subjects: this.#subjects });
   }
 
-  #answerOf(subject: string, request: Uint8Array = EMPTY_BYTES): Promise<Uint8Array | undefined> {
+  #request(subject: string, request: Uint8Array = EMPTY_BYTES): Promise<Uint8Array | undefined> {
     return answerTo(this.transport, subject, request, TIMEOUT_MS);
   }
 }

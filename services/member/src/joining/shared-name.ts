@@ -3,13 +3,13 @@ import type { Greetings } from "@quorate/broker";
 import { MEMBER_OPTIONS } from "../options/member-option-definitions";
 import { brokerNameOf, titleIn } from "./broker-names";
 
-/** The members of a takeover go on under another name than this one has. It must begin again with that name. */
+/** The other members of a takeover use another cluster name. This member must start again with that name. */
 export class OtherNameError extends Error {
   override readonly name = "OtherNameError";
 
   constructor(
     readonly cluster: string,
-    /** The others did not come over to this member's name, although it was the first. */
+    /** Set if this member's name came first in the order, but the others did not adopt it. */
     readonly gaveUpPreferredName = false,
   ) {
     super(`the other members call the cluster ${cluster}`);
@@ -18,32 +18,29 @@ export class OtherNameError extends Error {
 
 export interface SharedNameOptions {
   readonly cluster: string;
-  /** Of etcd. */
+  /** The id of the etcd cluster. */
   readonly clusterId: bigint;
   readonly peerUrls: readonly string[];
-  /** See {@link OtherNameError}. Such a member must not go back at once. */
+  /** See {@link OtherClusterNameError}. Such a member must not switch back to its own name at once. */
   readonly gaveUpPreferredName: boolean;
 }
 
-const GREETING_MS = 1000;
+const SERVER_INFO_TIMEOUT_MS = 1000;
 const PAUSE_MS = 200;
-/** A member that keeps a later name for this long has taken over already, and can't change it. */
-const PATIENCE_MS = 3000;
+/** A member that keeps a less preferred name for this long has already taken over, and can't change it. */
+const NAME_FINAL_AFTER_MS = 3000;
 
-/**
- * The members of an etcd may have different tokens, but only brokers with the same name connect. So all go over to the first of the
- * names. This only brings them together: the name that lasts is part of their choice.
- */
+/** Brings the members of a takeover under one cluster name. The members of an etcd may have different tokens, but only brokers with the same name connect. So all adopt the name that sorts first. This only connects them: the final name is decided by their ballot. */
 export class SharedName implements Disposable {
-  /** Other names than this member's, by peer URL. */
-  readonly #heard = new Map<string, { readonly cluster: string; readonly since: number }>();
+  /** The cluster names of peers that differ from this member's, by peer URL. */
+  readonly #otherNames = new Map<string, { readonly cluster: string; readonly since: number }>();
   #isDisposed = false;
 
   constructor(
     private readonly options: SharedNameOptions,
     private readonly dependencies: { readonly greetings: Pick<Greetings, "of">; readonly clock: Clock },
   ) {
-    for (const url of options.peerUrls) void this.#follow(url);
+    for (const url of options.peerUrls) void this.#pollPeer(url);
   }
 
   [Symbol.dispose](): void {
@@ -53,34 +50,34 @@ export class SharedName implements Disposable {
   /** @throws {OtherNameError} */
   check(): void {
     const { cluster: own, gaveUpPreferredName } = this.options;
-    const heard = [...this.#heard.values()].sort((one, other) =>
-      comesFirst(one.cluster, other.cluster) ? -1 : 1,
+    const otherNames = [...this.#otherNames.values()].sort((a, b) =>
+      comesFirst(a.cluster, b.cluster) ? -1 : 1,
     );
-    const [first] = heard;
+    const [first] = otherNames;
     if (first !== undefined && !gaveUpPreferredName && comesFirst(first.cluster, own))
       throw new OtherNameError(first.cluster);
-    const lasting = heard.find(({ since }) => this.dependencies.clock.now() - since >= PATIENCE_MS);
+    const lasting = otherNames.find(({ since }) => this.dependencies.clock.now() - since >= NAME_FINAL_AFTER_MS);
     if (lasting !== undefined) throw new OtherNameError(lasting.cluster, !comesFirst(lasting.cluster, own));
   }
 
-  async #follow(url: string): Promise<void> {
+  async #pollPeer(url: string): Promise<void> {
     const { greetings, clock } = this.dependencies;
     while (!this.#isDisposed) {
-      const greeting = await greetings.of(url, GREETING_MS);
+      const serverInfo = await greetings.of(url, SERVER_INFO_TIMEOUT_MS);
       // Another cluster may have got the address of a lost member.
       const isPeer =
-        "server" in greeting && titleIn(greeting.server).etcdClusterId === this.options.clusterId;
-      const cluster = isPeer ? brokerNameOf(greeting.cluster)?.cluster : undefined;
-      if (cluster === undefined || cluster === this.options.cluster) this.#heard.delete(url);
-      else if (this.#heard.get(url)?.cluster !== cluster)
-        this.#heard.set(url, { cluster, since: clock.now() });
+        "server" in serverInfo && titleIn(serverInfo.server).etcdClusterId === this.options.clusterId;
+      const cluster = isPeer ? brokerNameOf(serverInfo.cluster)?.cluster : undefined;
+      if (cluster === undefined || cluster === this.options.cluster) this.#otherNames.delete(url);
+      else if (this.#otherNames.get(url)?.cluster !== cluster)
+        this.#otherNames.set(url, { cluster, since: clock.now() });
       await pause(PAUSE_MS, clock);
     }
   }
 }
 
-/** By the alphabet. The default comes last: members that joined etcd later often have no token. */
-function comesFirst(one: string, other: string): boolean {
+/** Orders cluster names alphabetically. The default comes last, because members that joined etcd later often have no token. */
+function comesFirst(name: string, other: string): boolean {
   const unnamed = MEMBER_OPTIONS.initialClusterToken.default;
-  return one !== unnamed && (other === unnamed || one < other);
+  return name !== unnamed && (other === unnamed || name < other);
 }

@@ -89,19 +89,19 @@ export class MemberHost extends NodeHost implements WatchedHost {
   broker: MemberBroker | undefined;
   readonly probes = new StartProbes();
   #flags: Flags;
-  #greetings: PeerGreetings;
+  #serverInfoProber: PeerGreetings;
   #isSettled = false;
   #hasWarned = false;
   /** Device and inode of the broker's credentials file. They change if a volume is mounted over the data directory later. */
-  #brokerFiles: string | undefined;
+  #credentialsFileId: string | undefined;
   #natsPorts: NatsPorts | undefined;
-  #listener: Callers | undefined;
+  #callerListener: Callers | undefined;
   #etcd: EtcdFolder | undefined;
   /** A broker connection with the role `client`, for requests to the gateways of other members. */
   #client: Transport | undefined;
-  /** The last measurement of this member's data, and the connection on which it is told while they are retired. */
+  /** The last measurement of this member's data, and the connection on which it is reported while they are retired. */
   #ownData: Answers["ownData"] | undefined;
-  #copyServer: Transport | undefined;
+  #retiredDataTransport: Transport | undefined;
 
   constructor(
     public given: MemberOptions,
@@ -109,7 +109,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   ) {
     super(nodeOptionsOf(given, memberSettingsOf(given)), { logger: dependencies.logger });
     this.#flags = flagsOf(given);
-    this.#greetings = new PeerGreetings(given, () => this.broker?.id);
+    this.#serverInfoProber = new PeerGreetings(given, () => this.broker?.id);
   }
 
   get settings(): MemberSettings {
@@ -136,12 +136,10 @@ export class MemberHost extends NodeHost implements WatchedHost {
   override folder(): Folder {
     const { nodeDir, dataDir } = this.settings;
     const isSettled =
-      this.#isSettled && (this.broker === undefined || this.#brokerFiles === this.#brokerFilesNow());
-    const unfinished = hasOrder(this.#root)
-      ? "recovery-by-restore"
-      : isSettled
-        ? undefined
-        : this.#firstWork();
+      this.#isSettled && (this.broker === undefined || this.#credentialsFileId === this.#readCredentialsFileId());
+    let unfinished: UnfinishedWork | undefined;
+    if (hasOrder(this.#root)) unfinished = "recovery-by-restore";
+    else if (!isSettled) unfinished = this.#firstWork();
     if (unfinished !== undefined) return { path: nodeDir, unfinished, contents: "empty", record: NO_RECORD };
     const folder = { ...readNodeFolder(nodeDir), record: this.record() };
     if (this.#etcd === undefined || this.#hasOwnData()) return folder;
@@ -157,21 +155,21 @@ export class MemberHost extends NodeHost implements WatchedHost {
 
   override async ask(question: Question): Promise<Partial<Answers>> {
     if (question.about === "members")
-      return { members: (await (await this.#view()).confirmed()) ?? "unconfirmed" };
+      return { members: (await (await this.#memberListClient()).confirmed()) ?? "unconfirmed" };
     if (question.about === "callers") return { callers: this.callers(), sideReports: this.#sideReports() };
-    if (question.about === "notices") await this.#tellOfRetiredData();
+    if (question.about === "notices") await this.#serveRetiredData();
     if (question.about !== "greetings") {
       const answers = await super.ask(question);
       this.#ownData = answers.ownData ?? this.#ownData;
       return answers;
     }
     const { urls, purpose, waitsFor } = question;
-    if (purpose === "check") return { greetings: await this.#greetings.lately(urls) };
-    if (purpose === "join" && this.#listener === undefined) {
-      this.#listener = new Callers();
-      await this.#listener.listen(this.given, this.dependencies.logger);
+    if (purpose === "check") return { greetings: await this.#serverInfoProber.lately(urls) };
+    if (purpose === "join" && this.#callerListener === undefined) {
+      this.#callerListener = new Callers();
+      await this.#callerListener.listen(this.given, this.dependencies.logger);
     }
-    return { greetings: await this.#greetings.of(urls, purpose, waitsFor) };
+    return { greetings: await this.#serverInfoProber.of(urls, purpose, waitsFor) };
   }
 
   override get givenDir(): string {
@@ -183,10 +181,10 @@ export class MemberHost extends NodeHost implements WatchedHost {
   }
 
   callers(): Answers["callers"] {
-    const names = [this.#listener?.cluster ?? "", ...(this.broker?.keptOut() ?? [])];
+    const names = [this.#callerListener?.cluster ?? "", ...(this.broker?.keptOut() ?? [])];
     return names
       .flatMap((name) => brokerNameOf(name) ?? [])
-      .filter((one) => one.brokerCluster !== this.network?.brokerCluster);
+      .filter((name) => name.brokerCluster !== this.network?.brokerCluster);
   }
 
   async hearBrokers(
@@ -195,7 +193,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   ): Promise<Pick<Answers, "greetings" | "callers" | "sideReports">> {
     const urls = this.broker === undefined ? [] : [...peerUrls, ...this.#flags.givenPeers];
     return {
-      greetings: await this.#greetings.watch(urls, connected, this.network?.brokerCluster),
+      greetings: await this.#serverInfoProber.watch(urls, connected, this.network?.brokerCluster),
       callers: this.callers(),
       sideReports: this.#sideReports(),
     };
@@ -206,11 +204,11 @@ export class MemberHost extends NodeHost implements WatchedHost {
   }
 
   announceClone(peerUrl: string): void {
-    this.#greetings.knock(peerUrl, cloneNameOf(this.network!.brokerCluster));
+    this.#serverInfoProber.knock(peerUrl, cloneNameOf(this.network!.brokerCluster));
   }
 
   tell(peerUrl: string, report: SideReport): void {
-    if (this.broker !== undefined) this.#greetings.knock(peerUrl, sideReportNameOf(report));
+    if (this.broker !== undefined) this.#serverInfoProber.knock(peerUrl, sideReportNameOf(report));
   }
 
   isCalledByClone(): boolean {
@@ -223,10 +221,10 @@ export class MemberHost extends NodeHost implements WatchedHost {
     if (work === "recovery-in-place") {
       await this.#disconnect();
       this.#ownData = undefined;
-      return await this.finishInPlaceRecovery(this.#foundNodeDir);
+      return await this.finishInPlaceRecovery(this.#detectedNodeDir);
     }
     if (work !== "settling") this.probes.open("the member is restoring data", this.given.listenMetricsUrls);
-    // The broker keeps running, because the other initial members may not have heard of the agreement yet.
+    // The broker keeps running, because the other initial members may not have learned of the agreement yet.
     if (work === "initial-backup") {
       const { dataDir, nodeDir } = this.settings;
       const staged = join(dataDir, STAGED_DATA);
@@ -246,7 +244,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
       const etcdId =
         settings.dataDir === this.#root ? undefined : (this.#etcd ?? readMember(settings.dataDir))?.clusterId;
       const isTakingOver = etcdId !== undefined && network.brokerCluster === network.cluster;
-      const title = { ancestors: network.ancestors, etcdClusterId: isTakingOver ? etcdId : undefined };
+      const serverNameFields = { ancestors: network.ancestors, etcdClusterId: isTakingOver ? etcdId : undefined };
       const options = { ...this.given, brokerCluster: network.brokerCluster };
       const peers = network.peers.filter(isUsableUrl);
       const avoided = network.avoided;
@@ -256,25 +254,26 @@ export class MemberHost extends NodeHost implements WatchedHost {
         peers,
         avoided,
         expectsMembers: (readExpectedVoters(this.#root, anchorOf(settings.nodeDir)?.clusterId) ?? 1) > 1,
-        title,
+        title: serverNameFields,
       });
       await this.broker.listening();
       this.#natsPorts?.inUse();
-      this.#brokerFiles = this.#brokerFilesNow();
+      this.#credentialsFileId = this.#readCredentialsFileId();
     }
     this.network = network;
   }
 
   override async quarantine(part: QuarantinedPart): Promise<string | undefined> {
-    await this.#copyServer?.[Symbol.asyncDispose]();
-    this.#ownData = this.#copyServer = undefined;
+    await this.#retiredDataTransport?.[Symbol.asyncDispose]();
+    this.#retiredDataTransport = undefined;
+    this.#ownData = undefined;
     if (part !== "member") return await super.quarantine(part);
     await this.#disconnect();
     this.#isSettled = false;
-    const aside = join(this.#root, freeFormerName(this.#root));
+    const quarantineDirectory = join(this.#root, freeFormerName(this.#root));
     // `member` goes first. After a crash, the next start finds it gone, and quarantines the rest.
-    moveInto(aside, this.#root, ["member", INSIDE_ETCD, MEMBER_FILE]);
-    return aside;
+    moveInto(quarantineDirectory, this.#root, ["member", INSIDE_ETCD, MEMBER_FILE]);
+    return quarantineDirectory;
   }
 
   override async takeOver({
@@ -287,7 +286,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     this.probes.open("the member is taking over the data of etcd", this.given.listenMetricsUrls);
     const isAlone = identity.forced !== undefined;
     const peerUrls = this.broker === undefined ? [] : identity.peers.filter(isUsableUrl);
-    using sharedName = new SharedName(
+    using nameNegotiation = new SharedName(
       { cluster, clusterId, peerUrls, gaveUpPreferredName },
       { greetings: new Greetings(this.given, peerUrls), clock: systemClock },
     );
@@ -297,9 +296,9 @@ export class MemberHost extends NodeHost implements WatchedHost {
       {
         clock: systemClock,
         logger,
-        checkName: () => sharedName.check(),
+        checkName: () => nameNegotiation.check(),
         connect: async () => ({
-          cluster: await this.#view(),
+          cluster: await this.#memberListClient(),
           transport: this.#client!,
           subjects: this.#subjects,
         }),
@@ -333,8 +332,10 @@ export class MemberHost extends NodeHost implements WatchedHost {
   override async [Symbol.asyncDispose](): Promise<void> {
     await super[Symbol.asyncDispose]();
     await this.#client?.[Symbol.asyncDispose]();
-    await this.#copyServer?.[Symbol.asyncDispose]();
-    this.#client = this.#copyServer = this.#etcd = undefined;
+    await this.#retiredDataTransport?.[Symbol.asyncDispose]();
+    this.#etcd = undefined;
+    this.#retiredDataTransport = undefined;
+    this.#client = undefined;
   }
 
   protected override store(record: MemberRecord): Promise<void> {
@@ -350,14 +351,14 @@ export class MemberHost extends NodeHost implements WatchedHost {
     return givenDirectory(this.given);
   }
 
-  /** Unlike that in `settings`, it is known before the directory is settled. */
-  get #foundNodeDir(): string {
+  /** The raft-node's directory. Unlike `settings.nodeDir`, it is known before the data directory is settled. */
+  get #detectedNodeDir(): string {
     return join(ownDirectoryIn(this.#root), "member");
   }
 
-  /** In the middle of a recovery in place the files have two cluster ids, and settling would take that for a replaced directory. */
+  /** Returns the work with which a start begins. In the middle of a recovery in place the files have two cluster ids, and settling would mistake that for a replaced directory. */
   #firstWork(): UnfinishedWork {
-    const nodeDir = this.#foundNodeDir;
+    const nodeDir = this.#detectedNodeDir;
     return readRecord(nodeDir).recovery.state === "applying" || hasInPlaceOrder(nodeDir)
       ? "recovery-in-place"
       : "settling";
@@ -384,7 +385,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
       options.natsUrl === undefined ? await this.#natsPorts.choose(options, choosesNatsPort) : {};
     this.given = { ...options, ...access };
     this.#flags = flagsOf(this.given);
-    this.#greetings = new PeerGreetings(this.given, () => this.broker?.id);
+    this.#serverInfoProber = new PeerGreetings(this.given, () => this.broker?.id);
     await this.probes.close();
     await checkOwnAddresses(this.given);
     const folder = this.#hasOwnData() ? undefined : etcdDirectory(options);
@@ -393,13 +394,14 @@ export class MemberHost extends NodeHost implements WatchedHost {
     this.#isSettled = true;
   }
 
-  async #tellOfRetiredData(): Promise<void> {
+  async #serveRetiredData(): Promise<void> {
     const copy = this.#ownData;
     const record = this.record();
     const { identity } = record;
-    if (typeof copy !== "object" || this.broker === undefined || this.#copyServer !== undefined) return;
+    if (typeof copy !== "object" || this.broker === undefined || this.#retiredDataTransport !== undefined) return;
     if (identity === undefined || retirementIn(record, identity.clusterId) === undefined) return;
-    const transport = (this.#copyServer = await this.#connectAs("node"));
+    const transport = await this.#connectAs("node");
+    this.#retiredDataTransport = transport;
     transport.subscribe(this.#subjects.nodeExtension(identity.memberId, RETIRED_COPY), ({ reply }) => {
       if (reply !== undefined) transport.publish(reply, encodeRetiredCopy(record, copy));
     });
@@ -411,22 +413,24 @@ export class MemberHost extends NodeHost implements WatchedHost {
     return stored !== undefined && (stored.hasRun || hasBegun(nodeDir));
   }
 
-  #brokerFilesNow(): string {
+  #readCredentialsFileId(): string {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start
-    const found = statSync(brokerCredentialsPath(this.settings.dataDir, "member"), { throwIfNoEntry: false });
-    return `${found?.dev}:${found?.ino}`;
+    const stats = statSync(brokerCredentialsPath(this.settings.dataDir, "member"), { throwIfNoEntry: false });
+    return `${stats?.dev}:${stats?.ino}`;
   }
 
   async #disconnect(): Promise<void> {
     const etcd = this.#etcd;
     await this[Symbol.asyncDispose]();
     this.#etcd = etcd;
-    this.#listener?.[Symbol.dispose]();
+    this.#callerListener?.[Symbol.dispose]();
     await this.broker?.stop();
-    this.#listener = this.broker = this.network = undefined;
+    this.network = undefined;
+    this.broker = undefined;
+    this.#callerListener = undefined;
   }
 
-  async #view(): Promise<ClusterView> {
+  async #memberListClient(): Promise<ClusterView> {
     this.#client ??= await this.#connectAs("client");
     return new ClusterView(parseClusterName(this.given.cluster), this.#client);
   }

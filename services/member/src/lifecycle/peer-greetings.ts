@@ -7,29 +7,26 @@ import { isUsableUrl } from "../broker/peer-keeper";
 import { brokerNameOf, titleIn } from "../joining/broker-names";
 import { advertisedPeerUrls } from "../options/founder-check";
 
-type Heard = Answers["greetings"];
+type ProbeResults = Answers["greetings"];
 
-/** A peer whose machine is off delays each start by the time for a check. */
-const WITHIN_MS: Readonly<Record<GreetingPurpose, number>> = {
+/** The timeout of a probe, by its purpose. A peer whose machine is off delays each start by the time for a check. */
+const PROBE_TIMEOUT_MS: Readonly<Record<GreetingPurpose, number>> = {
   start: 700,
   check: 700,
   find: 2000,
   join: 2000,
 };
-/** A peer that has accepted the connection is running, but may be busy or far away. It gets this much longer to send its greeting. */
+/** A peer that has accepted the connection is running, but may be busy or far away. It gets this much longer to send its server info. */
 const GRACE_MS = 5000;
 const REFRESH_MS = 1000;
-/**
- * A connected member is greeted again after this time. Open connections don't show that new ones would fail, as with an expired
- * certificate, or that a proxy sends new ones to another cluster.
- */
+/** A connected member is probed again after this time. Open connections don't show that new ones would fail, as with an expired certificate, or that a proxy sends new ones to another cluster. */
 const REUSE_MS = 5 * 60_000;
-const PEER_URL = "Give a member's peer URL, which usually has port 2380";
+const PEER_URL_HINT = "Give a member's peer URL, which usually has port 2380";
 
-/** Listens to the brokers at peer URLs. Only peers count: their certificates are checked as for any connection between members. */
+/** Probes the brokers at peer URLs for their server info (NATS INFO). Only real peers count: their certificates are checked as for any connection between members. */
 export class PeerGreetings {
-  #last: { readonly urls: string; heard: Heard; refreshAt: number } | undefined;
-  /** The greetings of connected members, each with the IP addresses that its URL had at that time. */
+  #last: { readonly urls: string; heard: ProbeResults; refreshAt: number } | undefined;
+  /** The server info of connected members, each with the IP addresses that its URL had at that time. */
   #reusable: readonly { readonly greeting: Greeting; readonly addresses: string; readonly until: number }[] =
     [];
 
@@ -41,38 +38,37 @@ export class PeerGreetings {
   ) {}
 
   async of(
-    given: readonly string[],
+    peerUrls: readonly string[],
     purpose: GreetingPurpose,
     waitsFor: readonly string[] = [],
-  ): Promise<Heard> {
+  ): Promise<ProbeResults> {
     const own = purpose === "start" ? [] : advertisedPeerUrls(this.options);
-    const urls = [...new Set(given)].filter((url) => isUsableUrl(url) && !own.includes(url));
+    const urls = [...new Set(peerUrls)].filter((url) => isUsableUrl(url) && !own.includes(url));
     if (urls.length === 0) return [];
-    const greetings = new Greetings(this.options, urls, { isShortLived: true });
-    const asked = urls.map((url) =>
-      hear(url, { purpose, graceMs: waitsFor.includes(url) ? GRACE_MS : 0, ownId: this.ownId() }, greetings),
+    const reader = new Greetings(this.options, urls, { isShortLived: true });
+    const probes = urls.map((url) =>
+      probePeer(url, { purpose, graceMs: waitsFor.includes(url) ? GRACE_MS : 0, ownId: this.ownId() }, reader),
     );
-    const all = Promise.all(asked);
+    const all = Promise.all(probes);
     if (purpose !== "join") return await all;
-    // A member that answers doesn't wait for one that hangs.
+    // When joining, the first member that responds is enough, so one that hangs delays nothing.
     return await Promise.race([
       all,
-      ...asked.map((one) => one.then((heard) => ("problem" in heard ? all : [heard]))),
+      ...probes.map((probe) => probe.then((result) => ("problem" in result ? all : [result]))),
     ]);
   }
 
   /**
-   * Like a check, but reuses the last greeting of a connected member, which saves both sides a TLS handshake. An open connection
-   * outlives a change in DNS. So a name with new addresses is greeted again: a recovered cluster may have taken it over.
+   * Probes like a check, but reuses the last server info of a connected member, which saves both sides a TLS handshake. An open connection outlives a change in DNS. So a name with new addresses is probed again: a recovered cluster may have taken it over.
    *
-   * @param connected The peer URLs of the members that have just answered over the open connections.
-   * @param brokerCluster The cluster name of this member's broker. Greetings with another name are never reused.
+   * @param connected The peer URLs of the members that have just responded over the open connections.
+   * @param brokerCluster The cluster name of this member's broker. Server info with another name is never reused.
    */
   async watch(
     urls: readonly string[],
     connected: readonly string[],
     brokerCluster: string | undefined,
-  ): Promise<Heard> {
+  ): Promise<ProbeResults> {
     const candidates = connected.filter((url) => urls.includes(url) && isUsableUrl(url));
     const resolved = new Map(
       await Promise.all(candidates.map(async (url) => [url, await addressesOf(url)] as const)),
@@ -82,14 +78,14 @@ export class PeerGreetings {
       ({ greeting, addresses, until }) => now < until && addresses === resolved.get(greeting.url),
     );
     const others = urls.filter((url) => !reused.some(({ greeting }) => greeting.url === url));
-    const heard = await this.of(others, "check");
-    const added = heard.flatMap((greeting) => {
-      const addresses = resolved.get(greeting.url);
-      const isPeer = "brokerCluster" in greeting && greeting.brokerCluster === brokerCluster;
-      return isPeer && addresses !== undefined ? { greeting, addresses, until: now + REUSE_MS } : [];
+    const results = await this.of(others, "check");
+    const added = results.flatMap((serverInfo) => {
+      const addresses = resolved.get(serverInfo.url);
+      const isPeer = "brokerCluster" in serverInfo && serverInfo.brokerCluster === brokerCluster;
+      return isPeer && addresses !== undefined ? { greeting: serverInfo, addresses, until: now + REUSE_MS } : [];
     });
     this.#reusable = [...reused, ...added];
-    return [...heard, ...reused.map(({ greeting }) => greeting)];
+    return [...results, ...reused.map(({ greeting }) => greeting)];
   }
 
   /** See {@link Greetings.knock}. */
@@ -97,19 +93,19 @@ export class PeerGreetings {
     new Greetings(this.options, [url], { isShortLived: true }).knock(url, cluster, GRACE_MS);
   }
 
-  /** Like a check, but only the first call waits. So a peer whose machine is off doesn't slow down a member that asks again and again. */
-  async lately(urls: readonly string[]): Promise<Heard> {
+  /** Probes like a check, but only the first call waits. Later calls return the last results, and refresh them in the background. So a peer whose machine is off doesn't slow down a member that polls. */
+  async lately(urls: readonly string[]): Promise<ProbeResults> {
     const last = this.#last;
     const nextAt = (): number => this.clock.now() + REFRESH_MS;
     if (last?.urls !== urls.join()) {
-      const heard = await this.of(urls, "check");
-      this.#last = { urls: urls.join(), heard, refreshAt: nextAt() };
-      return heard;
+      const results = await this.of(urls, "check");
+      this.#last = { urls: urls.join(), heard: results, refreshAt: nextAt() };
+      return results;
     }
     if (this.clock.now() >= last.refreshAt) {
       last.refreshAt = Infinity;
       void this.of(urls, "check")
-        .then((heard) => (last.heard = heard))
+        .then((results) => (last.heard = results))
         .catch(() => undefined) // a certificate may be unreadable while it is replaced
         .finally(() => (last.refreshAt = nextAt()));
     }
@@ -121,55 +117,55 @@ export class PeerGreetings {
 async function addressesOf(url: string): Promise<string | undefined> {
   const path = socketPathOf(url);
   if (path !== undefined) return path;
-  const late = Promise.withResolvers<undefined>();
-  const timer = startTimer(WITHIN_MS.check, () => late.resolve(undefined));
+  const timeout = Promise.withResolvers<undefined>();
+  const timer = startTimer(PROBE_TIMEOUT_MS.check, () => timeout.resolve(undefined));
   try {
-    const found = await Promise.race([lookup(parseListenUrl(url).host, { all: true }), late.promise]);
-    return found
+    const records = await Promise.race([lookup(parseListenUrl(url).host, { all: true }), timeout.promise]);
+    return records
       ?.map(({ address }) => address)
       .sort()
       .join();
   } catch {
-    return undefined; // the greeting then fails for the same reason
+    return undefined; // the probe then fails for the same reason
   } finally {
     timer.cancel();
   }
 }
 
-async function hear(
+async function probePeer(
   url: string,
   {
     purpose,
     graceMs,
     ownId,
   }: { readonly purpose: GreetingPurpose; readonly graceMs: number; readonly ownId: string | undefined },
-  greetings: Greetings,
-): Promise<Heard[number]> {
-  const greet = (): ReturnType<Greetings["of"]> => greetings.of(url, WITHIN_MS[purpose], graceMs);
-  const first = await greet();
+  reader: Greetings,
+): Promise<ProbeResults[number]> {
+  const readInfo = (): ReturnType<Greetings["of"]> => reader.of(url, PROBE_TIMEOUT_MS[purpose], graceMs);
+  const first = await readInfo();
   // A connection that closes without a byte means a refused certificate, or a member that has just exited. A second try tells them apart.
   // The third cause, a broker that doesn't listen yet, is ruled out at the other end: see `PeerRelay.accept`.
-  const greeting =
-    purpose === "join" && "code" in first && first.code === "turned-away" ? await greet() : first;
-  const final = (problem: string): NoGreeting => ({ url, problem, isFinal: true });
-  if ("server" in greeting) {
-    const { member, ancestors } = titleIn(greeting.server);
-    if (greeting.isForClients) return final(`this is a broker's address for applications. ${PEER_URL}`);
-    const name = brokerNameOf(greeting.cluster);
+  const serverInfo =
+    purpose === "join" && "code" in first && first.code === "turned-away" ? await readInfo() : first;
+  const permanentFailure = (problem: string): NoGreeting => ({ url, problem, isFinal: true });
+  if ("server" in serverInfo) {
+    const { member, ancestors } = titleIn(serverInfo.server);
+    if (serverInfo.isForClients) return permanentFailure(`this is a broker's address for applications. ${PEER_URL_HINT}`);
+    const name = brokerNameOf(serverInfo.cluster);
     return name
-      ? { url, ...name, name: member, ancestors, ...(greeting.id === ownId && { isSelf: true }) }
-      : final(`it is no member of Quorate. ${PEER_URL}`);
+      ? { url, ...name, name: member, ancestors, ...(serverInfo.id === ownId && { isSelf: true }) }
+      : permanentFailure(`it is no member of Quorate. ${PEER_URL_HINT}`);
   }
-  const { code = "", reason = messageOf(greeting) } = greeting as { code?: string; reason?: string };
-  if (purpose === "join" && code === "silent" && (await greetings.speaksHttp(url, WITHIN_MS.join)))
-    return final(`it speaks HTTP, as a client URL or an etcd does. ${PEER_URL}`);
-  if (code === "no-broker") return final(`it is no member of Quorate. ${PEER_URL}`);
+  const { code = "", reason = messageOf(serverInfo) } = serverInfo as { code?: string; reason?: string };
+  if (purpose === "join" && code === "silent" && (await reader.speaksHttp(url, PROBE_TIMEOUT_MS.join)))
+    return permanentFailure(`it speaks HTTP, as a client URL or an etcd does. ${PEER_URL_HINT}`);
+  if (code === "no-broker") return permanentFailure(`it is no member of Quorate. ${PEER_URL_HINT}`);
   if (code === "server-refused")
-    return final(`its certificate is refused (${reason}). Check --peer-trusted-ca-file. ${PEER_URL}`);
+    return permanentFailure(`its certificate is refused (${reason}). Check --peer-trusted-ca-file. ${PEER_URL_HINT}`);
   if (/^ERR_SSL_.*ALERT/.test(code) || (purpose === "join" && code === "turned-away"))
-    return final(
+    return permanentFailure(
       `it refuses this member's certificate (${reason}). --peer-cert-file needs one from the CA of the members, for this machine's address`,
     );
-  if (code.startsWith("ERR_SSL_")) return final(`it doesn't speak TLS (${reason}). ${PEER_URL}`);
+  if (code.startsWith("ERR_SSL_")) return permanentFailure(`it doesn't speak TLS (${reason}). ${PEER_URL_HINT}`);
   return { url, problem: reason, isFinal: false };
 }

@@ -1,11 +1,11 @@
 import { parseHexId } from "@quorate/base";
 import { ANY_MARK, type Lineage } from "@quorate/lineage";
 
-/** The first builds with `quorate recover` staged the new data without a record. Their order names the replaced clusters by their ids alone. */
-export function lineageOfOldOrder(order: {
+/** Builds the lineage for a recovery intent of the first builds with `quorate recover`. They staged the new data without a record, and their intent names the replaced clusters only by id. */
+export function lineageOfOldOrder(intent: {
   readonly clusterId: string;
   readonly formerIds: readonly string[];
 }): Lineage {
-  const ancestors = order.formerIds.map((id) => ({ clusterId: parseHexId(id), mark: ANY_MARK }));
-  return { clusterId: parseHexId(order.clusterId), ancestors };
+  const ancestors = intent.formerIds.map((id) => ({ clusterId: parseHexId(id), mark: ANY_MARK }));
+  return { clusterId: parseHexId(intent.clusterId), ancestors };
 }

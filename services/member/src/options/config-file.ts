@@ -46,8 +46,8 @@ export interface ConfigurationFile {
 }
 
 /** One setting of the file. */
-interface Line {
-  /** Its name, behind that of its group. */
+interface FileSetting {
+  /** Its name, prefixed with that of its group. */
   readonly source: string;
   /** The flag that it sets, or that its author has probably meant. */
   readonly flag: string;
@@ -64,26 +64,26 @@ interface Line {
  * @throws {ConfigurationError} The file can't be read, or has another format.
  */
 export function flagsOfFile(path: string, isFlag: (name: string) => boolean): ConfigurationFile {
-  const given: GivenFlag[] = [];
+  const flags: GivenFlag[] = [];
   const ignored: IgnoredSetting[] = [];
-  for (const [at, document] of documentsIn(path).entries()) {
-    for (const { source, flag, setting, isUnknown, isForSecurity = false } of linesOf(path, document)) {
+  for (const [documentIndex, document] of readDocuments(path).entries()) {
+    for (const { source, flag, setting, isUnknown, isForSecurity = false } of flattenSettings(path, document)) {
       // etcd reads only the first document.
-      if (at === 0 && !isUnknown && isFlag(flag)) pushAll(given, flagOf(path, source, flag, setting));
+      if (documentIndex === 0 && !isUnknown && isFlag(flag)) pushAll(flags, flagOf(path, source, flag, setting));
       else {
         const why =
-          at === 0
+          documentIndex === 0
             ? `a member has no such setting. Correct it in ${path}, or remove it`
             : `it stands behind a line with --- in ${path}. Remove that line`;
-        const value = isSettings(setting) ? "a group" : valueOf(flag, setting);
+        const value = isSettings(setting) ? "a group" : formatSetting(flag, setting);
         ignored.push({ source, name: flag, value, why, isForSecurity });
       }
     }
   }
-  return { given, ignored };
+  return { given: flags, ignored };
 }
 
-function documentsIn(path: string): Settings[] {
+function readDocuments(path: string): Settings[] {
   let kind: string | undefined;
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
@@ -91,59 +91,59 @@ function documentsIn(path: string): Settings[] {
     kind = fileKindOf(bytes);
     if (kind === undefined) return settingsIn(editedText(bytes));
   } catch (error) {
-    throw unusable(
+    throw configFileError(
       path,
       `cannot be read: ${messageOf(error)}`,
       (error as NodeJS.ErrnoException).syscall !== undefined,
     );
   }
-  throw unusable(path, `is ${kind}, not YAML`);
+  throw configFileError(path, `is ${kind}, not YAML`);
 }
 
-function linesOf(path: string, document: Settings): Line[] {
-  return [...document].flatMap(([name, setting]): Line[] => {
+function flattenSettings(path: string, document: Settings): FileSetting[] {
+  return [...document].flatMap(([name, setting]): FileSetting[] => {
     if (setting === undefined) return [];
     const isGroup = Object.hasOwn(GROUPS, name);
     const isForSecurity = SECURITY_GROUP.test(name) && isSettings(setting);
     if (!isGroup && !isForSecurity) return [{ source: name, flag: plainName(name), setting }];
-    if (!isSettings(setting)) throw unusable(path, `${name} needs names and their values`);
+    if (!isSettings(setting)) throw configFileError(path, `${name} needs names and their values`);
     const flags = new Map(Object.entries(GROUPS[name] ?? {}));
-    return [...setting].flatMap(([inner, each]): Line[] => {
-      if (each === undefined) return [];
-      const flag = flags.get(inner) ?? (isForSecurity ? meantFlag(name, inner) : `${name}.${inner}`);
+    return [...setting].flatMap(([inner, innerSetting]): FileSetting[] => {
+      if (innerSetting === undefined) return [];
+      const flag = flags.get(inner) ?? (isForSecurity ? guessFlag(name, inner) : `${name}.${inner}`);
       return [
-        { source: `${name}.${inner}`, flag, isUnknown: !flags.has(inner), isForSecurity, setting: each },
+        { source: `${name}.${inner}`, flag, isUnknown: !flags.has(inner), isForSecurity, setting: innerSetting },
       ];
     });
   });
 }
 
-/** People write the names of flags into the groups for security, with or without `peer-`. */
-function meantFlag(group: string, name: string): string {
+/** Guesses the flag that an unknown name in a security group means. People write the names of flags there, with or without `peer-`. */
+function guessFlag(group: string, name: string): string {
   const side = group.includes("peer") ? "peer" : "client";
   const flags = new Map(Object.entries(GROUPS[`${side}-transport-security`]!));
   if (name.endsWith("skip-client-san-verification")) return "peer-skip-client-san-verification";
-  const isOfBoth = /^(?:cipher-suites|tls-m..-version)$/.test(name);
-  if (side === "client" || isOfBoth || name.startsWith("peer-")) return flags.get(name) ?? name;
+  const appliesToBothSides = /^(?:cipher-suites|tls-m..-version)$/.test(name);
+  if (side === "client" || appliesToBothSides || name.startsWith("peer-")) return flags.get(name) ?? name;
   return flags.get(name) ?? `peer-${name}`;
 }
 
 function flagOf(path: string, source: string, name: string, setting: Setting): GivenFlag[] {
-  if (isSettings(setting)) throw unusable(path, `${source} needs a single value`);
-  const text = valueOf(name, setting);
+  if (isSettings(setting)) throw configFileError(path, `${source} needs a single value`);
+  const text = formatSetting(name, setting);
   // Only an empty token means something else than no token.
   return text === "" && name !== "initial-cluster-token" ? [] : [{ source, name, value: text }];
 }
 
-function valueOf(name: string, setting: Exclude<Setting, Settings>): string {
+function formatSetting(name: string, setting: Exclude<Setting, Settings>): string {
   return [setting]
     .flat()
-    .map((single) => textOf(name, single))
+    .map((single) => formatSingleValue(name, single))
     .join(",");
 }
 
 /** Returns the value as a flag has it. A file has durations in nanoseconds, and more words for true and false. */
-function textOf(name: string, { value, text }: SingleValue): string {
+function formatSingleValue(name: string, { value, text }: SingleValue): string {
   const kind = etcdFlag(name)?.value;
   // The retention is a text only because it may also be a duration.
   if (kind === "text" && name !== "auto-compaction-retention") return text;
@@ -155,6 +155,6 @@ function textOf(name: string, { value, text }: SingleValue): string {
   return String(value);
 }
 
-function unusable(path: string, allowed: string, mayPass = false): ConfigurationError {
-  return new ConfigurationError([{ source: `--config-file ${path}`, given: undefined, allowed, mayPass }]);
+function configFileError(path: string, allowed: string, mayBeTransient = false): ConfigurationError {
+  return new ConfigurationError([{ source: `--config-file ${path}`, given: undefined, allowed, mayPass: mayBeTransient }]);
 }

@@ -21,13 +21,13 @@ export interface DnsAnswers {
 export type DnsLookup = (services: readonly string[], hosts: readonly string[]) => DnsAnswers;
 
 /**
- * Finds the founding members by SRV records, as etcd does with `--discovery-srv`. This member is the one whose address is that of its
+ * Finds the initial members by SRV records, as etcd does with `--discovery-srv`. This member is the one whose address is that of its
  * peer URL. The others are named by their addresses until they tell their names.
  *
  * @returns A value for `--initial-cluster`.
  * @throws {ConfigurationError} There are no records, or none for this member.
  */
-export function foundersOfDns(options: DiscoveryOptions, lookUp: DnsLookup = askDns): string {
+export function foundersOfDns(options: DiscoveryOptions, lookUp: DnsLookup = queryDns): string {
   const { domain, service, name, advertisedPeerUrls } = options;
   const suffix = service === undefined ? "" : `-${service}`;
   const services = [`_etcd-server-ssl${suffix}._tcp.${domain}`, `_etcd-server${suffix}._tcp.${domain}`];
@@ -36,21 +36,21 @@ export function foundersOfDns(options: DiscoveryOptions, lookUp: DnsLookup = ask
     services,
     own.map(({ host }) => host),
   );
-  const placesOf = ({ host, port }: { readonly host: string; readonly port: number }): string[] =>
+  const endpointsOf = ({ host, port }: { readonly host: string; readonly port: number }): string[] =>
     (addresses[host] ?? []).map((address) => `${address} ${port}`);
-  const ownPlaces = new Set(own.flatMap(placesOf));
+  const ownEndpoints = new Set(own.flatMap(endpointsOf));
   let knowsItself = false;
-  const founders = ["https", "http"].flatMap((scheme, at) =>
-    (targets[at] ?? []).map((target) => {
-      const isOwn = placesOf(target).some((place) => ownPlaces.has(place));
+  const founders = ["https", "http"].flatMap((scheme, index) =>
+    (targets[index] ?? []).map((target) => {
+      const isOwn = endpointsOf(target).some((endpoint) => ownEndpoints.has(endpoint));
       knowsItself ||= isOwn;
-      const place = `${target.host}:${target.port}`;
-      return `${isOwn ? name : place}=${scheme}://${place}`;
+      const hostPort = `${target.host}:${target.port}`;
+      return `${isOwn ? name : hostPort}=${scheme}://${hostPort}`;
     }),
   );
-  if (founders.length === 0) throw failed(domain, `there are no SRV records for ${services.join(" or ")}`);
+  if (founders.length === 0) throw discoveryError(domain, `there are no SRV records for ${services.join(" or ")}`);
   if (!knowsItself)
-    throw failed(domain, `no SRV record leads to this member's peer URL ${advertisedPeerUrls.join()}`);
+    throw discoveryError(domain, `no SRV record leads to this member's peer URL ${advertisedPeerUrls.join()}`);
   return founders.join();
 }
 
@@ -59,10 +59,10 @@ function hostAndPort(url: string): { readonly host: string; readonly port: numbe
   return { host, port: Number(port) };
 }
 
-const ANSWER_MS = 15_000;
+const DNS_TIMEOUT_MS = 15_000;
 
-/** Options are read synchronously, so another process asks DNS. */
-function askDns(services: readonly string[], hosts: readonly string[]): DnsAnswers {
+/** Queries DNS in a child process, because options are read synchronously. */
+function queryDns(services: readonly string[], hosts: readonly string[]): DnsAnswers {
   const script = `
     const dns = require("node:dns").promises;
     const [services, hosts] = JSON.parse(process.argv[1]);
@@ -84,11 +84,11 @@ function askDns(services: readonly string[], hosts: readonly string[]): DnsAnswe
   // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
   const { stdout } = spawnSync(process.execPath, ["-e", script, JSON.stringify([names, hosts])], {
     encoding: "utf8",
-    timeout: ANSWER_MS,
+    timeout: DNS_TIMEOUT_MS,
   });
   return stdout === "" ? { targets: [], addresses: {} } : (JSON.parse(stdout) as DnsAnswers);
 }
 
-function failed(domain: string, why: string): ConfigurationError {
+function discoveryError(domain: string, why: string): ConfigurationError {
   return new ConfigurationError([{ source: "--discovery-srv", given: domain, allowed: why, mayPass: true }]);
 }

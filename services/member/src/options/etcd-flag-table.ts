@@ -46,14 +46,14 @@ const NO_PROXY = "a member is never a proxy";
 const NO_V2 = "the API of etcd 2 is not served";
 const NO_DEFRAGMENTATION = "there is nothing to defragment";
 const LEASES = "the remaining time of a lease with a TTL above two minutes is always saved once a minute";
-const STORE = "the store is another one than etcd's";
+const OTHER_STORE = "the store is another one than etcd's";
 const PEER_TRAFFIC = "brokers and direct connections lack this option";
 const TRACING = "tracing is set by OTEL_* variables";
 const HASH_CHECK = "--corrupt-check-time compares the members";
 const OWN_CONNECTIONS = "a member doesn't connect to its own client addresses";
 const SLOW_REQUESTS = "metrics and traces show slow requests";
-const ZERO = "0 means the default.";
-const OLD = "it has no effect in etcd either";
+const ZERO_IS_DEFAULT = "0 means the default.";
+const OBSOLETE = "it has no effect in etcd either";
 
 /**
  * All flags of etcd 3.4 to 3.7 and their effect here, in the groups of `etcd --help`. Many had the prefix `experimental-` in some
@@ -87,9 +87,9 @@ export const ETCD_FLAGS = {
       "integer",
       "8 GiB unless given. It limits keys, values and history, not a file.",
     ),
-    "backend-batch-interval": ignored("duration", STORE),
-    "backend-batch-limit": ignored("integer", STORE),
-    "backend-bbolt-freelist-type": ignored("text", STORE),
+    "backend-batch-interval": ignored("duration", OTHER_STORE),
+    "backend-batch-limit": ignored("integer", OTHER_STORE),
+    "backend-bbolt-freelist-type": ignored("text", OTHER_STORE),
     "max-txn-ops": works("integer"),
     "max-request-bytes": works("integer", "Up to 16 MiB: a larger value is lowered."),
     "max-concurrent-streams": works("integer", "20,000 unless given."),
@@ -162,7 +162,7 @@ export const ETCD_FLAGS = {
     "peer-auto-tls": works("switch"),
     "peer-crl-file": works("text"),
     "peer-skip-client-san-verification": works("switch"),
-    "self-signed-cert-validity": works("integer", ZERO),
+    "self-signed-cert-validity": works("integer", ZERO_IS_DEFAULT),
     "cipher-suites": works("text"),
     "tls-min-version": works("text"),
     "tls-max-version": works("text"),
@@ -171,7 +171,7 @@ export const ETCD_FLAGS = {
   },
   Auth: {
     "auth-token": works("text"),
-    "auth-token-ttl": works("integer", ZERO),
+    "auth-token-ttl": works("integer", ZERO_IS_DEFAULT),
     "bcrypt-cost": works("integer", "A cost below 4 means the default."),
   },
   "Profiling and monitoring": {
@@ -203,14 +203,14 @@ export const ETCD_FLAGS = {
     "initial-corrupt-check": works("switch"),
     "compact-hash-check-enabled": ignored("switch", HASH_CHECK),
     "compact-hash-check-time": ignored("duration", HASH_CHECK),
-    "compaction-batch-limit": ignored("integer", STORE),
-    "compaction-sleep-interval": ignored("duration", STORE),
+    "compaction-batch-limit": ignored("integer", OTHER_STORE),
+    "compaction-sleep-interval": ignored("duration", OTHER_STORE),
     "bootstrap-defrag-threshold-megabytes": ignored("integer", NO_DEFRAGMENTATION),
     "stop-grpc-service-on-defrag": ignored("switch", NO_DEFRAGMENTATION),
     "watch-progress-notify-interval": works("duration"),
     "enable-lease-checkpoint": ignored("switch", LEASES),
     "enable-lease-checkpoint-persist": ignored("switch", LEASES),
-    "txn-mode-write-with-shared-buffer": ignored("switch", STORE),
+    "txn-mode-write-with-shared-buffer": ignored("switch", OTHER_STORE),
     "downgrade-check-time": ignored("duration", "Quorate refuses `etcdctl downgrade`"),
   },
   Unsafe: {
@@ -229,19 +229,19 @@ export const ETCD_FLAGS = {
     "proxy-read-timeout": ignored("integer", NO_PROXY),
   },
   "Left from etcd 2": {
-    "cluster-active-size": ignored("switch", OLD),
-    "cluster-remove-delay": ignored("switch", OLD),
-    "cluster-sync-interval": ignored("switch", OLD),
-    config: ignored("switch", OLD),
-    force: ignored("switch", OLD),
-    "max-result-buffer": ignored("switch", OLD),
-    "max-retry-attempts": ignored("switch", OLD),
-    "peer-heartbeat-interval": ignored("switch", OLD),
-    "peer-election-timeout": ignored("switch", OLD),
-    "retry-interval": ignored("switch", OLD),
-    snapshot: ignored("switch", OLD),
-    v: ignored("switch", OLD),
-    vv: ignored("switch", OLD),
+    "cluster-active-size": ignored("switch", OBSOLETE),
+    "cluster-remove-delay": ignored("switch", OBSOLETE),
+    "cluster-sync-interval": ignored("switch", OBSOLETE),
+    config: ignored("switch", OBSOLETE),
+    force: ignored("switch", OBSOLETE),
+    "max-result-buffer": ignored("switch", OBSOLETE),
+    "max-retry-attempts": ignored("switch", OBSOLETE),
+    "peer-heartbeat-interval": ignored("switch", OBSOLETE),
+    "peer-election-timeout": ignored("switch", OBSOLETE),
+    "retry-interval": ignored("switch", OBSOLETE),
+    snapshot: ignored("switch", OBSOLETE),
+    v: ignored("switch", OBSOLETE),
+    vv: ignored("switch", OBSOLETE),
   },
 } as const satisfies Readonly<Record<string, Readonly<Record<string, EtcdFlag>>>>;
 

@@ -44,24 +44,24 @@ const DEFAULT_BELOW: Readonly<Record<string, number | undefined>> = {
   "self-signed-cert-validity": 1,
 };
 
-/** Texts that have more forms in etcd than here. */
-const TEXTS: Readonly<Record<string, ((text: string) => string) | undefined>> = {
-  "initial-cluster": itemsOf,
-  "listen-client-urls": itemsOf,
-  "listen-client-http-urls": itemsOf,
-  "listen-metrics-urls": itemsOf,
-  "listen-peer-urls": itemsOf,
-  "initial-advertise-peer-urls": itemsOf,
-  "advertise-client-urls": itemsOf,
+/** Normalizers for the flags whose values may have more forms in etcd than here. */
+const NORMALIZERS: Readonly<Record<string, ((text: string) => string) | undefined>> = {
+  "initial-cluster": normalizeList,
+  "listen-client-urls": normalizeList,
+  "listen-client-http-urls": normalizeList,
+  "listen-metrics-urls": normalizeList,
+  "listen-peer-urls": normalizeList,
+  "initial-advertise-peer-urls": normalizeList,
+  "advertise-client-urls": normalizeList,
 };
 
 /** Removes spaces, empty items and repeated ones from a list. */
-function itemsOf(text: string): string {
+function normalizeList(text: string): string {
   return [...new Set(text.split(",").map((part) => part.trim()))].filter((part) => part !== "").join();
 }
 
 /** Feature gates that are flags here. All others have no effect. */
-const GATES: Readonly<Record<string, string | undefined>> = { InitialCorruptCheck: "initial-corrupt-check" };
+const FEATURE_GATE_FLAGS: Readonly<Record<string, string | undefined>> = { InitialCorruptCheck: "initial-corrupt-check" };
 
 /** Removes the prefix that many flags had in some version of etcd. */
 export function plainName(name: string): string {
@@ -80,23 +80,23 @@ export function flagsOfArguments(
 ): { readonly given: readonly GivenFlag[]; readonly rest: readonly string[] } {
   const given: GivenFlag[] = [];
   const rest: string[] = [];
-  for (let at = 0; at < argv.length; at += 1) {
-    const word = argv[at]!;
-    const [, written = "", inline] = /^--?([a-z][a-z0-9.-]*)(?:=(.*))?$/s.exec(word) ?? [];
+  for (let index = 0; index < argv.length; index += 1) {
+    const arg = argv[index]!;
+    const [, written = "", inline] = /^--?([a-z][a-z0-9.-]*)(?:=(.*))?$/s.exec(arg) ?? [];
     const name = plainName(written);
     if (written === "" || /^(?:help|h|version|no-.*)$/.test(name)) {
-      rest.push(word);
+      rest.push(arg);
       continue;
     }
-    const next = argv[at + 1];
-    const takesNext = inline === undefined && next !== undefined && !isBare(name, next, switches);
-    if (takesNext) at += 1;
+    const next = argv[index + 1];
+    const takesNext = inline === undefined && next !== undefined && !takesNoValue(name, next, switches);
+    if (takesNext) index += 1;
     given.push({ source: `--${written}`, name, value: takesNext ? next : inline });
   }
   return { given, rest };
 }
 
-function isBare(name: string, next: string, switches: ReadonlySet<string>): boolean {
+function takesNoValue(name: string, next: string, switches: ReadonlySet<string>): boolean {
   if (switches.has(name)) return true;
   // An unknown switch must not swallow the next flag, whose value would then get the blame.
   if (etcdFlag(name) === undefined && next.startsWith("--")) return true;
@@ -131,23 +131,23 @@ export function flagsOfEnvironment(
  *
  * @throws {ConfigurationError} lists all flags that can't be fulfilled or have an invalid value.
  */
-export function parseEtcdFlags(given: readonly GivenFlag[], rules: FlagRules): ParsedFlags {
+export function parseEtcdFlags(flags: readonly GivenFlag[], rules: FlagRules): ParsedFlags {
   const args: string[] = [];
   const warnings: string[] = [];
   const problems: ConfigurationProblem[] = [];
-  for (const flag of given) {
+  for (const flag of flags) {
     if (flag.name === "feature-gates") {
-      for (const gate of (flag.value ?? "").split(",")) takeGate(gate.trim(), { args, warnings });
+      for (const gate of (flag.value ?? "").split(",")) applyFeatureGate(gate.trim(), { args, warnings });
       continue;
     }
-    const known = etcdFlag(flag.name);
-    const value = known === undefined ? flag.value : valueOf(flag, known);
+    const definition = etcdFlag(flag.name);
+    const value = definition === undefined ? flag.value : normalizeValue(flag, definition);
     if (value === INVALID) {
-      problems.push({ source: flag.source, given: flag.value, allowed: `needs ${EXPECTED[known!.value]}` });
-    } else if (known === undefined || known.effect.kind === "works") {
-      pushAll(args, optionOf(flag, value, known, { ...rules, warnings }));
-    } else if (value !== "" || known.value !== "text") {
-      const verdict = judge(value ?? "", known.effect, rules);
+      problems.push({ source: flag.source, given: flag.value, allowed: `needs ${EXPECTED[definition!.value]}` });
+    } else if (definition === undefined || definition.effect.kind === "works") {
+      pushAll(args, toMemberArgs(flag, value, definition, { ...rules, warnings }));
+    } else if (value !== "" || definition.value !== "text") {
+      const verdict = classifyUnsupportedFlag(value ?? "", definition.effect, rules);
       if (verdict.kind === "refused")
         problems.push({
           source: flag.source,
@@ -171,7 +171,7 @@ const EXPECTED: Readonly<Record<EtcdFlag["value"], string>> = {
 };
 
 /** Checks a value by etcd's rules, and returns it in the form that the options of a member take. */
-function valueOf({ value, name }: GivenFlag, { value: kind }: EtcdFlag): string | typeof INVALID {
+function normalizeValue({ value, name }: GivenFlag, { value: kind }: EtcdFlag): string | typeof INVALID {
   switch (kind) {
     case "switch": {
       if (name === "initial-corrupt-check" && (value === "on" || value === "off"))
@@ -185,14 +185,15 @@ function valueOf({ value, name }: GivenFlag, { value: kind }: EtcdFlag): string 
     }
     case "duration": {
       const milliseconds = goDurationMs(value ?? "");
-      return milliseconds === undefined ? INVALID : milliseconds === 0 ? "0" : value!.replace(/^\+/, "");
+      if (milliseconds === undefined) return INVALID;
+      return milliseconds === 0 ? "0" : value!.replace(/^\+/, "");
     }
     case "text":
-      return value === undefined ? INVALID : (TEXTS[name]?.(value) ?? value);
+      return value === undefined ? INVALID : (NORMALIZERS[name]?.(value) ?? value);
   }
 }
 
-function judge(
+function classifyUnsupportedFlag(
   value: string,
   effect: Exclude<FlagEffect, { kind: "works" }>,
   { hasData }: FlagRules,
@@ -204,16 +205,16 @@ function judge(
   return { kind: isHarmless ? "ignored" : "refused", text: effect.why };
 }
 
-function optionOf(
+function toMemberArgs(
   { source, name }: GivenFlag,
   value: string | undefined,
-  known: EtcdFlag | undefined,
+  definition: EtcdFlag | undefined,
   { switches, warnings }: FlagRules & { readonly warnings: string[] },
 ): string[] {
-  const option = known?.effect.kind === "works" ? (known.effect.as ?? name) : name;
+  const option = definition?.effect.kind === "works" ? (definition.effect.as ?? name) : name;
   if (name === "debug") return value === "true" ? ["--log-level=debug"] : [];
   // An empty token is a token of its own. Any other empty text means that the flag is not given.
-  if (known?.value === "text" && value === "" && name !== "initial-cluster-token") return [];
+  if (definition?.value === "text" && value === "" && name !== "initial-cluster-token") return [];
   if (switches.has(option)) {
     const isOn = value === "on" || value === "off" ? value === "on" : goBoolean(value ?? "true");
     return isOn === undefined ? [`--${option}=${value}`] : [isOn ? `--${option}` : `--no-${option}`];
@@ -221,18 +222,18 @@ function optionOf(
   if (value === undefined) return [`--${option}`];
   if (Number(value) >= 0 && Number(value) < (DEFAULT_BELOW[option] ?? 0)) return [];
   const [min, max] = RANGES[option] ?? [-Infinity, Infinity];
-  const possible = known?.value === "integer" ? Math.min(max, Math.max(min, Number(value))) : undefined;
-  if (possible === undefined || possible === Number(value)) return [`--${option}=${value}`];
-  warnings.push(`${source} is ${possible}, not ${value}, which is beyond what is possible`);
-  return [`--${option}=${possible}`];
+  const clamped = definition?.value === "integer" ? Math.min(max, Math.max(min, Number(value))) : undefined;
+  if (clamped === undefined || clamped === Number(value)) return [`--${option}=${value}`];
+  warnings.push(`${source} is ${clamped}, not ${value}, which is beyond what is possible`);
+  return [`--${option}=${clamped}`];
 }
 
-function takeGate(
+function applyFeatureGate(
   text: string,
   { args, warnings }: { readonly args: string[]; readonly warnings: string[] },
 ): void {
   const [gate = "", value = "true"] = text.split("=");
-  const flag = GATES[gate];
+  const flag = FEATURE_GATE_FLAGS[gate];
   if (flag !== undefined) args.push(`--${flag}=${goBoolean(value) === true ? "on" : "off"}`);
   else if (gate !== "") warnings.push(`feature gate ${gate} has no effect`);
 }

@@ -7,7 +7,7 @@ type FounderOptions = Pick<GivenOptions, "name" | "listenPeerUrls"> & Partial<Gi
 type GivenOptions = OptionsOf<typeof MEMBER_OPTIONS>;
 
 /**
- * Checks the flags that describe the founding members.
+ * Checks the flags that describe the initial members.
  *
  * @param hasData The member has run before, so these flags don't count any more.
  * @returns A sentence for each broken rule.

@@ -3,11 +3,11 @@ import { parseDurationMs } from "@quorate/options";
 // Values of flags, as Go's package `flag` reads them.
 
 const BOOLEANS: ReadonlyMap<string, boolean> = new Map([
-  ...["1", "t", "T", "true", "TRUE", "True"].map((word) => [word, true] as const),
-  ...["0", "f", "F", "false", "FALSE", "False"].map((word) => [word, false] as const),
+  ...["1", "t", "T", "true", "TRUE", "True"].map((text) => [text, true] as const),
+  ...["0", "f", "F", "false", "FALSE", "False"].map((text) => [text, false] as const),
 ]);
 
-/** Returns `undefined` for any other text, as the functions below. */
+/** Parses a boolean as Go does. Returns `undefined` for any other text, like the functions below. */
 export function goBoolean(text: string): boolean | undefined {
   return BOOLEANS.get(text);
 }

@@ -1,8 +1,4 @@
-/**
- * Like etcd, a member ignores flags and variables beside a configuration file, and settings whose names it doesn't know. If such a setting
- * is for security, the member would let in more than its operator expects. So it starts only if the setting asks for nothing that isn't in
- * force anyway. Many files repeat a restriction under a wrong name, such as `ca-file` beside `trusted-ca-file`.
- */
+/** Like etcd, a member ignores flags and variables when it has a configuration file, and settings whose names it doesn't know. If such a setting is for security, the member would admit more than its operator expects. So it starts only if the setting asks for nothing that isn't in force anyway. Many files repeat a restriction under a wrong name, such as `ca-file` beside `trusted-ca-file`. */
 import { resolve } from "node:path";
 import { flagName, isEncryptedUrl, type ConfigurationProblem, type OptionDefinition } from "@quorate/options";
 import { ETCD_FLAGS, etcdFlag } from "./etcd-flag-table";
@@ -12,9 +8,9 @@ import { MEMBER_OPTIONS } from "./member-option-definitions";
 
 /** A setting without an effect. `name` is the flag that its author has meant, if that can be told. */
 export interface IgnoredSetting extends GivenFlag {
-  /** Why it has none, and what to do. */
+  /** Why it has no effect, and what to do. */
   readonly why: string;
-  /** Its place says that it is for security, whatever its name. */
+  /** Set if it stands in a security group, which makes it a security setting whatever its name. */
   readonly isForSecurity?: boolean;
 }
 
@@ -23,7 +19,7 @@ const FORMER_NAMES: Readonly<Record<string, string | undefined>> = {
   "ca-file": "trusted-ca-file",
   "peer-ca-file": "peer-trusted-ca-file",
 };
-const OWN_FOR_SECURITY = /^(?:nats-clients|audit-log(?:-subject)?|broker-(?:credentials|.*-file))$/;
+const OWN_SECURITY_FLAG = /^(?:nats-clients|audit-log(?:-subject)?|broker-(?:credentials|.*-file))$/;
 /** Without these, a member is stricter, or only uses other certificates of its own. */
 const HARMLESS = ["peer-skip-client-san-verification", "self-signed-cert-validity"];
 /** Each of these switches asks for no more than the flag beside it. */
@@ -40,13 +36,17 @@ const DEFAULTS = new Map(
   ]),
 );
 
-/** @param given The flags that count. @returns A problem for each setting that the member must not start without. */
+/**
+ * Returns a problem for each ignored setting without which the member must not start.
+ *
+ * @param effectiveFlags The flags that are in force.
+ */
 export function unmetSettings(
   ignored: readonly IgnoredSetting[],
-  given: readonly GivenFlag[],
+  effectiveFlags: readonly GivenFlag[],
 ): ConfigurationProblem[] {
   const valueOf = (name: string): string =>
-    given.findLast((flag) => flag.name === name)?.value ?? String(DEFAULTS.get(name) ?? "");
+    effectiveFlags.findLast((flag) => flag.name === name)?.value ?? String(DEFAULTS.get(name) ?? "");
   return ignored
     .filter((setting) => !isMet({ ...setting, name: FORMER_NAMES[setting.name] ?? setting.name }, valueOf))
     .map(({ source, why }) => ({ source, given: undefined, allowed: `would have no effect: ${why}` }));
@@ -58,8 +58,8 @@ function isMet(setting: IgnoredSetting, valueOf: (name: string) => string): bool
   if (name === "listen-nats-url" && value === "off") return inForce === value;
   if (/^listen-.*-urls?$/.test(name)) return !areEncrypted(value) || areEncrypted(inForce);
   if (!isForSecurity(setting) || value === "" || value === "*" || goBoolean(value) === false) return true;
-  const implier = IMPLIED_BY[name];
-  if (implier !== undefined) return goBoolean(inForce) === true || valueOf(implier) !== "";
+  const implyingFlag = IMPLIED_BY[name];
+  if (implyingFlag !== undefined) return goBoolean(inForce) === true || valueOf(implyingFlag) !== "";
   if (name.endsWith("-file")) return inForce !== "" && resolve(inForce) === resolve(value);
   return value.split(",").sort().join() === inForce.split(",").sort().join();
 }
@@ -67,7 +67,7 @@ function isMet(setting: IgnoredSetting, valueOf: (name: string) => string): bool
 function isForSecurity({ name, isForSecurity = false }: IgnoredSetting): boolean {
   if (HARMLESS.includes(name) || etcdFlag(name)?.effect.kind === "ignored") return false;
   const isOfEtcd = Object.hasOwn(ETCD_FLAGS.Security, name) || Object.hasOwn(ETCD_FLAGS.Auth, name);
-  return isForSecurity || isOfEtcd || OWN_FOR_SECURITY.test(name);
+  return isForSecurity || isOfEtcd || OWN_SECURITY_FLAG.test(name);
 }
 
 function areEncrypted(urls: string): boolean {

@@ -60,7 +60,7 @@ const parse = defineOptions({
         `--election-timeout must be at least ${HEARTBEATS_PER_ELECTION_MIN} times --heartbeat-interval`,
       );
     const login = Object.values(valuesOf(BROKER_OPTIONS, options));
-    if (natsUrl === undefined && login.some((given) => given !== undefined))
+    if (natsUrl === undefined && login.some((value) => value !== undefined))
       problems.push(
         "--broker-credentials and the other --broker-* flags need --nats-url: a member creates the login for its own broker itself",
       );
@@ -78,7 +78,7 @@ const parse = defineOptions({
 
 export type MemberOptions = ReturnType<typeof parse> &
   NatsAccess & {
-    /** Name of the cluster in subjects and on the brokers: the stored one, or else that of `initialClusterToken`. */
+    /** Name of the cluster in subjects and on the brokers: the stored one, or else the one derived from `initialClusterToken`. */
     readonly cluster: string;
     /** The name that `initialClusterToken` stands for, if it was given. */
     readonly givenCluster: string | undefined;
@@ -86,7 +86,7 @@ export type MemberOptions = ReturnType<typeof parse> &
     readonly givenNatsUrl: string | undefined;
     /** `--listen-peer-urls` was given. */
     readonly namesPeerUrls: boolean;
-    /** What it asks to be if the cluster has no member of its name. */
+    /** The role that the member requests if the cluster has no member of its name. */
     readonly requestedRole: RequestedRole;
   };
 
@@ -107,10 +107,8 @@ const SWITCHES = new Set(
     .map(([name]) => flagName(name)),
 );
 
-/**
- * These count where a configuration file is silent. Pods of two builds share a file during an upgrade, but each has its own variables.
- */
-const BESIDE_A_FILE = [
+/** Variables that still apply with a configuration file, unless the file sets the option. Pods of two builds share a file during an upgrade, but each has its own variables. */
+const VARIABLES_KEPT_WITH_FILE = [
   "QUORATE_AUTO_HEAL",
   "QUORATE_BROKER_WAIT_MS",
   "QUORATE_SITE",
@@ -129,18 +127,18 @@ function isFlag(name: string): boolean {
  * Reads the options of a member. They come either from a configuration file, or from flags, `QUORATE_*` variables and `ETCD_*`
  * variables, in this order of precedence.
  *
- * @param counts Leaves out flags, so that a check can go on behind those that are refused.
+ * @param keepFlag Filters the flags, so that a check can continue past those that are refused.
  * @throws {ConfigurationError} Options are invalid.
  * @throws {InformationRequest} `--help` or `--version` was given.
  */
 export function parseMemberOptions(
   argv: readonly string[],
   environment: Environment,
-  counts: (flag: GivenFlag) => boolean = () => true,
+  keepFlag: (flag: GivenFlag) => boolean = () => true,
 ): ParsedMemberOptions {
-  const { env, warnings: unused } = withoutClientVariables(argv, environment);
-  const line = flagsOfArguments(argv, SWITCHES);
-  const [stray] = line.rest.filter((word) => !word.startsWith("-"));
+  const { env, warnings: clientVariableWarnings } = withoutClientVariables(argv, environment);
+  const commandLine = flagsOfArguments(argv, SWITCHES);
+  const [stray] = commandLine.rest.filter((arg) => !arg.startsWith("-"));
   if (stray !== undefined)
     throw new ConfigurationError([
       {
@@ -150,43 +148,43 @@ export function parseMemberOptions(
       },
     ]);
   // --cluster is the services' name. It has no variable here, because QUORATE_CLUSTER may be meant for the client commands.
-  const ofLine = line.given
+  const commandLineFlags = commandLine.given
     .filter(({ name }) => name !== "config-file")
     .map((flag) => (flag.name === "cluster" ? { ...flag, name: "initial-cluster-token" } : flag));
   const variables = flagsOfEnvironment(env, isFlag);
   const file =
-    line.given.findLast(({ name }) => name === "config-file")?.value ||
+    commandLine.given.findLast(({ name }) => name === "config-file")?.value ||
     env["ETCD_CONFIG_FILE"] ||
     env["QUORATE_CONFIG_FILE"];
   const unknownOwn = unknownVariables(env, [...parse.variables, "QUORATE_CONFIG_FILE"]);
   const warnings = variableWarnings(file ? unknownOwn : [...variables.unknown, ...unknownOwn]);
-  const former = flagsOfEnvironment(env, (name) => name.endsWith("ca-file") && !isFlag(name)).given.map(
+  const obsoleteCaFlags = flagsOfEnvironment(env, (name) => name.endsWith("ca-file") && !isFlag(name)).given.map(
     (flag) => ({ ...flag, why: "a member has no such variable. Correct its name, or remove it" }),
   );
-  const own = ownVariables(env);
+  const quorateVariables = ownVariables(env);
   if (!file) {
-    const stronger = new Set([...ofLine, ...own].map(({ name }) => name));
-    const weaker = variables.given.filter(({ name }) => !stronger.has(name));
-    pushAll(warnings, unused);
-    refuseUnmet(former.filter(counts), [...weaker, ...own, ...ofLine]);
-    return finish([...weaker, ...ofLine].filter(counts), line.rest, env, warnings);
+    const overridingNames = new Set([...commandLineFlags, ...quorateVariables].map(({ name }) => name));
+    const etcdVariables = variables.given.filter(({ name }) => !overridingNames.has(name));
+    pushAll(warnings, clientVariableWarnings);
+    refuseUnmet(obsoleteCaFlags.filter(keepFlag), [...etcdVariables, ...quorateVariables, ...commandLineFlags]);
+    return resolveOptions([...etcdVariables, ...commandLineFlags].filter(keepFlag), commandLine.rest, env, warnings);
   }
   const { given, ignored } = flagsOfFile(file, isFlag);
-  const overridden = [...ofLine, ...variables.given, ...own]
-    .filter(({ source }) => !BESIDE_A_FILE.includes(source))
+  const overridden = [...commandLineFlags, ...variables.given, ...quorateVariables]
+    .filter(({ source }) => !VARIABLES_KEPT_WITH_FILE.includes(source))
     .map((flag) => ({
       ...flag,
       why: `only the configuration file counts. Move the setting into ${file}, or remove it`,
     }));
-  refuseUnmet([...ignored, ...overridden, ...former].filter(counts), given);
+  refuseUnmet([...ignored, ...overridden, ...obsoleteCaFlags].filter(keepFlag), given);
   if (ignored.length > 0)
     warnings.push(`${file} has unknown settings without an effect: ${sourcesOf(ignored)}`);
   if (overridden.length > 0)
     warnings.push(
       `only the configuration file ${file} counts, so these have no effect: ${sourcesOf(overridden)}`,
     );
-  const beside = Object.fromEntries(BESIDE_A_FILE.map((variable) => [variable, env[variable]]));
-  return finish(given.filter(counts), line.rest, beside, warnings);
+  const keptVariables = Object.fromEntries(VARIABLES_KEPT_WITH_FILE.map((variable) => [variable, env[variable]]));
+  return resolveOptions(given.filter(keepFlag), commandLine.rest, keptVariables, warnings);
 }
 
 function refuseUnmet(ignored: readonly IgnoredSetting[], given: readonly GivenFlag[]): void {
@@ -198,30 +196,30 @@ function sourcesOf(flags: readonly GivenFlag[]): string {
   return flags.map(({ source }) => source).join(", ");
 }
 
-function finish(
-  given: readonly GivenFlag[],
-  rest: readonly string[],
+function resolveOptions(
+  flags: readonly GivenFlag[],
+  otherArgs: readonly string[],
   env: Environment,
   warnings: readonly string[],
 ): ParsedMemberOptions {
-  const valueOf = (name: string): string | undefined => given.findLast((flag) => flag.name === name)?.value;
+  const valueOf = (name: string): string | undefined => flags.findLast((flag) => flag.name === name)?.value;
   const name = valueOf("name") || env["QUORATE_NAME"];
   const dataDir = valueOf("data-dir") || env["QUORATE_DATA_DIR"];
   const hasToken = Boolean(valueOf("initial-cluster-token") || env["QUORATE_INITIAL_CLUSTER_TOKEN"]);
-  const translated = parseEtcdFlags(given, {
+  const translated = parseEtcdFlags(flags, {
     switches: SWITCHES,
     hasData: hasData({ name: name || MEMBER_OPTIONS.name.default, dataDir: dataDir || undefined }),
   });
-  const parsed = parse([...translated.args, ...rest], env);
+  const parsed = parse([...translated.args, ...otherArgs], env);
   const options = {
     ...parsed,
     ...(parsed.join !== undefined && ({ initialClusterState: "existing", autoHeal: true } as const)),
     initialCluster: parsed.initialCluster ?? discoveredFounders(parsed),
     namesPeerUrls: Boolean(valueOf("listen-peer-urls") || env["QUORATE_LISTEN_PEER_URLS"]),
   };
-  const open = options.natsUrl === undefined ? checkPeerAccess(options) : [];
-  if (open.length > 0)
-    throw new ConfigurationError(open.map((allowed) => ({ source: "", given: undefined, allowed })));
+  const accessProblems = options.natsUrl === undefined ? checkPeerAccess(options) : [];
+  if (accessProblems.length > 0)
+    throw new ConfigurationError(accessProblems.map((allowed) => ({ source: "", given: undefined, allowed })));
   return {
     options: {
       ...options,
@@ -242,7 +240,7 @@ function finish(
   };
 }
 
-/** Asks DNS for the founding members if `--discovery-srv` is given and counts. */
+/** Looks up the initial members in DNS, if `--discovery-srv` is given and the member has no data yet. */
 function discoveredFounders(options: ReturnType<typeof parse>): string | undefined {
   const { name, discoverySrv: domain, discoverySrvName: service } = options;
   if (domain === undefined || hasData(options)) return undefined;
@@ -250,7 +248,7 @@ function discoveredFounders(options: ReturnType<typeof parse>): string | undefin
   return foundersOfDns({ domain, service, name, advertisedPeerUrls });
 }
 
-/** The gateway does the same for the certificates that clients see. */
+/** Warns about peer certificate flags that have no effect. The gateway does the same for the certificates that clients see. */
 function unusedCertificates(options: ReturnType<typeof parse>): string[] {
   const warnings: string[] = [];
   if (options.peerAutoTls && options.peerCertFile !== undefined)

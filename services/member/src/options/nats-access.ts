@@ -16,7 +16,7 @@ export interface NatsAccessSettings extends Pick<TlsSettings, "trustedCaFile" | 
 export interface NatsAccess {
   /** Address of the broker itself, without TLS. A member that starts may choose another port. */
   readonly listenNatsUrl: string;
-  /** Address at which this process accepts applications for the broker. */
+  /** The address of this process's NATS proxy, which accepts applications for the broker. */
   readonly natsEntranceUrl: string | undefined;
   /** Who gets in. `off`: as `with-secret`, and at no address for applications. */
   readonly natsAdmits: "anybody" | "with-certificate" | "with-secret" | "off";
@@ -34,22 +34,22 @@ export function admitsLocalUsers(settings: NatsAccessSettings): boolean {
   return !needsClientCertificates(settings) && urls.some((url) => socketPathOf(url) === undefined);
 }
 
-/** The broker is as closed as the client port, unless the operator has named a plain address for it. */
+/** Decides who may use the broker. It is as restricted as the client port, unless the operator has given an unencrypted address for it. */
 export function natsAccessOf(settings: NatsAccessSettings): NatsAccess {
-  const { listenNatsUrl: given, natsClients } = settings;
+  const { listenNatsUrl: configuredUrl, natsClients } = settings;
   const needsCertificates = needsClientCertificates(settings);
-  if (given === "off")
+  if (configuredUrl === "off")
     return { listenNatsUrl: NATS_URL_DEFAULT, natsEntranceUrl: undefined, natsAdmits: "off" };
-  if (given !== undefined && isEncryptedUrl(given)) {
+  if (configuredUrl !== undefined && isEncryptedUrl(configuredUrl)) {
     const withoutSecret = needsCertificates ? "with-certificate" : "anybody";
     const natsAdmits = natsClients === undefined ? withoutSecret : "with-secret";
-    return { listenNatsUrl: NATS_URL_DEFAULT, natsEntranceUrl: given, natsAdmits };
+    return { listenNatsUrl: NATS_URL_DEFAULT, natsEntranceUrl: configuredUrl, natsAdmits };
   }
-  const url = given ?? NATS_URL_DEFAULT;
+  const url = configuredUrl ?? NATS_URL_DEFAULT;
   // The broker itself would cut off an application that is slow or busy.
   if (natsClients !== undefined)
     return { listenNatsUrl: url, natsEntranceUrl: url, natsAdmits: "with-secret" };
-  return given === undefined && !admitsLocalUsers(settings)
+  return configuredUrl === undefined && !admitsLocalUsers(settings)
     ? { listenNatsUrl: url, natsEntranceUrl: undefined, natsAdmits: "with-secret" }
     : { listenNatsUrl: url, natsEntranceUrl: url, natsAdmits: "anybody" };
 }
@@ -67,7 +67,7 @@ export interface NatsWeakness {
   readonly remedy: string;
 }
 
-/** These count on loopback addresses, too: every user of the machine reaches them. */
+/** Lists the ways in which the broker is less protected than the client port. They count on loopback addresses too: every user of the machine reaches those. */
 export function natsWeaknesses(options: NatsAccess & NatsAccessSettings): NatsWeakness[] {
   const { natsEntranceUrl: url, natsAdmits } = options;
   if (url === undefined || natsAdmits === "with-secret") return [];

@@ -1,8 +1,7 @@
 /**
- * Whoever gets in at a peer URL can read and change all keys. A member always has one, by default `http://localhost:2380`, which every user
- * of the machine reaches. So a member that is alone in its cluster refuses all peers there, while it has no other member.
+ * Anyone who can connect at a peer URL can read and change all keys. A member always has one, by default `http://localhost:2380`, which every user of the machine reaches. So a member that is alone in its cluster refuses all peers there, until it has another member.
  *
- * Not every lone member does that. One that has lost its data may take itself for alone, and only the calls of the others tell it better.
+ * Not every lone member does that. One that has lost its data may wrongly think that it is alone, and only incoming connections from the others can correct that.
  */
 import { peerUrlsWithoutCertificates, type PeerOptions } from "@quorate/broker";
 import { isLocalUrl, socketPathOf } from "@quorate/options";
@@ -20,7 +19,7 @@ export function locksPeerUrlsWhileAlone(options: PeerAccessSettings): boolean {
   return isUnwanted && !options.autoHeal && isOpenOnlyLocally(options);
 }
 
-/** Returns a sentence if the flags would open a port that they don't name to users whom the client URLs refuse, or may refuse once authentication is on. */
+/** Returns a problem if the flags would open the default peer port to local users whom the client URLs refuse, or may refuse once authentication is on. */
 export function checkPeerAccess(options: PeerAccessSettings): string[] {
   if (options.namesPeerUrls || !options.autoHeal || !isOpenOnlyLocally(options)) return [];
   return [

@@ -38,11 +38,11 @@ export function isSettings(setting: Setting | undefined): setting is Settings {
   return setting instanceof Map;
 }
 
-function settingOf(given: unknown, document: Document, depth: number): Setting | undefined {
+function settingOf(nodeOrAlias: unknown, document: Document, depth: number): Setting | undefined {
   if (depth > DEPTH_MAX) throw new RangeError(`it is nested more than ${DEPTH_MAX} deep`);
-  const node = resolved(given, document);
+  const node = resolveAlias(nodeOrAlias, document);
   if (isMap(node)) return settingsOf(node, document, depth);
-  if (isSeq(node)) return node.items.flatMap((item) => singleValueOf(resolved(item, document)) ?? []);
+  if (isSeq(node)) return node.items.flatMap((item) => singleValueOf(resolveAlias(item, document)) ?? []);
   return singleValueOf(node);
 }
 
@@ -50,11 +50,11 @@ function settingsOf(map: YAMLMap, document: Document, depth: number): Settings {
   const settings = new Map<string, Setting | undefined>();
   const spellings = new Map<string, string>();
   for (const { key, value } of map.items) {
-    const spelling = singleValueOf(resolved(key, document))?.text ?? "";
+    const spelling = singleValueOf(resolveAlias(key, document))?.text ?? "";
     const name = spelling.toLowerCase();
     if (name === "<<") {
       // Unlike in the standard, a merge replaces the settings above it.
-      for (const [inner, setting] of merged(value, document, depth + 1)) settings.set(inner, setting);
+      for (const [inner, setting] of mergedSettings(value, document, depth + 1)) settings.set(inner, setting);
       continue;
     }
     const before = settings.get(name);
@@ -68,8 +68,8 @@ function settingsOf(map: YAMLMap, document: Document, depth: number): Settings {
 }
 
 /** Returns the settings behind a merge key. Of several groups, the first one counts most. */
-function merged(given: unknown, document: Document, depth: number): Settings {
-  const node = resolved(given, document);
+function mergedSettings(nodeOrAlias: unknown, document: Document, depth: number): Settings {
+  const node = resolveAlias(nodeOrAlias, document);
   const groups = (isSeq(node) ? node.items : [node]).map((item) => settingOf(item, document, depth));
   if (!groups.every(isSettings)) throw new TypeError("<< needs groups of settings");
   return new Map(groups.toReversed().flatMap((group) => [...group]));
@@ -83,7 +83,7 @@ function singleValueOf(node: unknown): SingleValue | undefined {
   return { value, text: typeof value === "string" ? value : (source ?? String(value)) };
 }
 
-function resolved(node: unknown, document: Document): unknown {
+function resolveAlias(node: unknown, document: Document): unknown {
   if (!isAlias(node)) return node;
   const target = node.resolve(document);
   if (target === undefined) throw new ReferenceError(`the anchor &${node.source} is missing`);

@@ -1,8 +1,5 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
-/**
- * A recovery from a copy that can't go on in place: a backup, quarantined data, or a log that has lost its end. The new data are restored
- * beside those in use, and then swapped for them.
- */
+/** A recovery from a copy that can't be continued in place: a backup, quarantined data, or a log that has lost its end. The new data are restored beside those in use, and then swapped for them. */
 import { copyFileSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { hexId, messageOf, parseHexId, pause } from "@quorate/base";
@@ -36,7 +33,7 @@ import { tryLock } from "../folder/file-lock";
 import { lineageOfOldOrder } from "../migrations/staged-recovery";
 
 const TEXTS = z.array(z.string()).readonly();
-const ORDER = z.object({
+const INTENT = z.object({
   name: z.string(),
   peerUrls: TEXTS,
   cluster: z.string(),
@@ -45,56 +42,53 @@ const ORDER = z.object({
   clusterId: HEX_ID,
   /** The clusters whose members shall join the new one. */
   formerIds: z.array(HEX_ID).readonly(),
-  /** Those of them whose mark is known. */
+  /** Those of them whose lineage nonce (`mark`) is known. */
   marked: z.array(z.object({ clusterId: HEX_ID, mark: z.int() })).optional(),
   /** The peer URLs of the other members. */
   formerPeers: TEXTS.optional(),
   /** The new revision, which counts as compacted. */
   revision: z.int(),
-  /** The directory for the former data. */
+  /** The directory in which the former data are quarantined. */
   aside: z.string(),
-  /** True once the new data are whole. Until then they are made of the directory's own. */
+  /** True once the new data are completely staged. While it is false, they are still to be made from the directory's own data. */
   isStaged: z.boolean(),
 });
-const ORDER_JSON = { format: FORMATS.recovery, schema: ORDER };
+const INTENT_JSON = { format: FORMATS.recovery, schema: INTENT };
 
-/**
- * What the operator has confirmed in `quorate recover`: this directory becomes the only member of a new cluster. It is a file in the directory,
- * so only the directory's owner can give it, and a run that was interrupted is finished by the next run or by the member's next start.
- */
-export type RecoveryOrder = Readonly<z.infer<typeof ORDER>>;
+/** What the operator has confirmed in `quorate recover`: this directory becomes the only member of a new cluster. It is a file in the directory, so only the directory's owner can write it. An interrupted run is finished by the next run, or by the member's next start. */
+export type RecoveryOrder = Readonly<z.infer<typeof INTENT>>;
 
-const ORDER_FILE = "recovery.json";
+const INTENT_FILE = "recovery.json";
 const LOCK_FILE = "recovery.lock";
-const STAGED = "recovery.new";
-const SCRATCH = "recovery.copy";
+const STAGING_DIRECTORY = "recovery.new";
+const SCRATCH_DIRECTORY = "recovery.copy";
 const POLL_MS = 200;
 
 export function hasOrder(folder: string): boolean {
-  return existsSync(join(folder, ORDER_FILE));
+  return existsSync(join(folder, INTENT_FILE));
 }
 
-/** Like `hasOrder`, but a hanging disk doesn't block the thread. */
+/** Like `hasRestoreIntent`, but a hanging disk doesn't block the thread. */
 export function hasOrderSoon(folder: string): Promise<boolean> {
-  return existsSoon(join(folder, ORDER_FILE));
+  return existsSoon(join(folder, INTENT_FILE));
 }
 
 export function readOrder(folder: string): RecoveryOrder | undefined {
-  return readRecoveryFile(join(folder, ORDER_FILE), ORDER_JSON);
+  return readRecoveryFile(join(folder, INTENT_FILE), INTENT_JSON);
 }
 
-export function writeOrder(folder: string, order: RecoveryOrder): void {
-  writeJsonFile(join(folder, ORDER_FILE), ORDER_JSON, order);
+export function writeOrder(folder: string, intent: RecoveryOrder): void {
+  writeJsonFile(join(folder, INTENT_FILE), INTENT_JSON, intent);
 }
 
 export function removeOrder(folder: string): void {
-  rmSync(join(folder, ORDER_FILE), { force: true });
-  rmSync(join(folder, STAGED), { recursive: true, force: true });
+  rmSync(join(folder, INTENT_FILE), { force: true });
+  rmSync(join(folder, STAGING_DIRECTORY), { recursive: true, force: true });
   syncDirectory(folder);
 }
 
-/** The copy from which a cluster is recovered. Only a backup gives its mark and its ancestors. */
-interface Source extends Partial<Pick<Lineage, "mark" | "ancestors">> {
+/** The copy from which a cluster is recovered. Only a backup supplies `mark` and `ancestors`. */
+interface RecoverySource extends Partial<Pick<Lineage, "mark" | "ancestors">> {
   readonly clusterId: bigint;
   readonly fork: Fork;
   /** Only for quarantined data. The directory's record is about other data. */
@@ -104,18 +98,18 @@ interface Source extends Partial<Pick<Lineage, "mark" | "ancestors">> {
 /** Makes the data of the new cluster beside the former ones, which don't change. */
 export async function stage(
   folder: string,
-  order: RecoveryOrder,
+  intent: RecoveryOrder,
   state: Pick<RestoreMembersRequest, "backups" | "revision" | "expected" | "progress">,
-  source: Source,
+  source: RecoverySource,
 ): Promise<void> {
-  const { name, peerUrls, cluster, formerIds, formerPeers } = order;
-  const memberId = parseHexId(order.memberId);
-  const clusterId = parseHexId(order.clusterId);
-  const directory = join(folder, STAGED);
+  const { name, peerUrls, cluster, formerIds, formerPeers } = intent;
+  const memberId = parseHexId(intent.memberId);
+  const clusterId = parseHexId(intent.clusterId);
+  const stagingDirectory = join(folder, STAGING_DIRECTORY);
   const record = dataPlaceAt(folder).read();
   // It overrides the `--member-id` of a raft-node that has healed.
   const admittedId = admittedIdOf(record.membership) === memberId ? memberId : undefined;
-  rmSync(directory, { recursive: true, force: true });
+  rmSync(stagingDirectory, { recursive: true, force: true });
   try {
     await restoreMembers({
       cluster: {
@@ -124,46 +118,49 @@ export async function stage(
         members: [{ id: memberId, name, peerUrls }],
         source: hexId(clusterId),
         formerIds: formerIds.map((id) => parseHexId(id)),
-        bumpRevision: Math.max(1, order.revision - state.revision),
+        bumpRevision: Math.max(1, intent.revision - state.revision),
       },
-      places: [{ memberId, directory }],
+      places: [{ memberId, directory: stagingDirectory }],
       record: {
-        lineage: recoveredLineage(record, order, source),
+        lineage: recoveredLineage(record, intent, source),
         membership: { state: "active", admittedId },
         addresses: { formerPeers },
       },
       ...state,
     });
   } catch (error) {
-    rmSync(directory, { recursive: true, force: true });
+    rmSync(stagingDirectory, { recursive: true, force: true });
     throw error;
   }
-  writeOrder(folder, { ...order, isStaged: true });
+  writeOrder(folder, { ...intent, isStaged: true });
 }
 
-function recoveredLineage(record: MemberRecord, order: RecoveryOrder, source: Source): Lineage {
+function recoveredLineage(record: MemberRecord, intent: RecoveryOrder, source: RecoverySource): Lineage {
   const { clusterId, mark, ancestors = [], fork } = source;
   const own = record.identity && lineageOf(record, record.identity.clusterId);
-  // A backup without a lineage has no mark.
-  const isOfFolder = clusterId === own?.clusterId && mark === undefined;
-  const lineage = source.lineage ?? (isOfFolder ? own : { clusterId, mark: mark ?? ANY_MARK, ancestors });
+  // A backup without a lineage has no nonce (`mark`).
+  const isOwnCluster = clusterId === own?.clusterId && mark === undefined;
+  const lineage = source.lineage ?? (isOwnCluster ? own : { clusterId, mark: mark ?? ANY_MARK, ancestors });
   const named = [
-    ...(order.marked ?? []),
-    ...order.formerIds.map((id) => ({ clusterId: id, mark: ANY_MARK })),
-  ].map((one) => ({ clusterId: parseHexId(one.clusterId), mark: one.mark, ancestors: [] }));
+    ...(intent.marked ?? []),
+    ...intent.formerIds.map((id) => ({ clusterId: id, mark: ANY_MARK })),
+  ].map((former) => ({ clusterId: parseHexId(former.clusterId), mark: former.mark, ancestors: [] }));
   return {
-    clusterId: parseHexId(order.clusterId),
+    clusterId: parseHexId(intent.clusterId),
     ancestors: ancestorsOf(lineage, fork, own ? [own, ...named] : named, Date.now()),
     restoredIndex: fork.index,
   };
 }
 
-/** Finishes the directory's order at a member's start. An order that fails is withdrawn, and the member goes on as it was. */
+/** Finishes the directory's recovery intent when a member starts. An intent that fails is withdrawn, and the member goes on as it was. */
 export async function finishOrder(folder: string, logger: Logger): Promise<void> {
   logger.warn("quorate recover makes this member the only one of a new cluster");
   try {
-    let outcome;
-    while ((outcome = await carryOutOrder(folder)) === "busy") await pause(POLL_MS);
+    let outcome = await carryOutOrder(folder);
+    while (outcome === "busy") {
+      await pause(POLL_MS);
+      outcome = await carryOutOrder(folder);
+    }
     if (outcome === "running")
       throw new StorageLockedError(
         `A member runs already in ${folder}. Stop it first, or give another --data-dir.`,
@@ -175,29 +172,29 @@ export async function finishOrder(folder: string, logger: Logger): Promise<void>
 }
 
 /**
- * Carries out the directory's order, if it has one. Each step follows from what is on disk.
+ * Carries out the directory's recovery intent, if it has one. Each step follows from what is on disk.
  *
- * @returns "busy": another process does it just now. "running": the member must stop first.
- * @throws The new data can't be made. The order is then withdrawn, and the former data are as they were.
+ * @returns "busy": another process is doing it right now. "running": the member must stop first.
+ * @throws The new data can't be made. The intent is then withdrawn, and the former data are unchanged.
  */
 export async function carryOutOrder(folder: string): Promise<"done" | "busy" | "running"> {
   if (!hasOrder(folder)) return "done";
   using lock = await tryLock(join(folder, LOCK_FILE), "exclusive");
   if (lock === undefined) return "busy";
-  const order = readOrder(folder);
-  if (order === undefined) return "done";
-  const place = dataPlaceAt(folder);
-  const { nodeDir } = place;
+  const intent = readOrder(folder);
+  if (intent === undefined) return "done";
+  const handle = dataPlaceAt(folder);
+  const { nodeDir } = handle;
   if (await isLogInUse(nodeDir)) return "running";
-  if (!order.isStaged) {
-    await stageOwnData(folder, nodeDir, order);
+  if (!intent.isStaged) {
+    await stageOwnData(folder, nodeDir, intent);
     if (await isLogInUse(nodeDir)) return "running";
   }
-  if (place.isSeparateNode) swapInside(folder);
-  else if (existsSync(join(folder, STAGED))) swap(place, order.aside);
-  const { name, cluster } = order;
-  const memberId = parseHexId(order.memberId);
-  const clusterId = parseHexId(order.clusterId);
+  if (handle.isSeparateNode) swapInside(folder);
+  else if (existsSync(join(folder, STAGING_DIRECTORY))) swap(handle, intent.aside);
+  const { name, cluster } = intent;
+  const memberId = parseHexId(intent.memberId);
+  const clusterId = parseHexId(intent.clusterId);
   const identity = {
     name,
     memberId,
@@ -208,57 +205,57 @@ export async function carryOutOrder(folder: string): Promise<"done" | "busy" | "
     origin: "founder",
   } as const;
   const staged = readRecord(nodeDir);
-  await place.write({ ...staged, lineage: staged.lineage ?? lineageOfOldOrder(order), identity });
+  await handle.write({ ...staged, lineage: staged.lineage ?? lineageOfOldOrder(intent), identity });
   removeOrder(folder);
   return "done";
 }
 
-async function stageOwnData(folder: string, nodeDir: string, order: RecoveryOrder): Promise<void> {
+async function stageOwnData(folder: string, nodeDir: string, intent: RecoveryOrder): Promise<void> {
   try {
-    await stageFrom(nodeDir, folder, order);
+    await stageFrom(nodeDir, folder, intent);
   } catch (error) {
     removeOrder(folder);
     throw error;
   }
 }
 
-/** Like {@link stage}, from the data in `nodeDir`, which no process uses. */
+/** Like {@link stageRecovery}, from the data in `nodeDir`, which no process may be using. */
 export async function stageFrom(
   nodeDir: string,
   folder: string,
-  order: RecoveryOrder,
+  intent: RecoveryOrder,
   lineage?: Lineage,
 ): Promise<void> {
-  await using copy = await openMemberCopy(nodeDir, join(folder, SCRATCH));
+  await using copy = await openMemberCopy(nodeDir, join(folder, SCRATCH_DIRECTORY));
   const backups = [{ kind: "full", chunks: copy.chunks() }] as const;
   const fork = { ...copy.last, revision: copy.committed.revision };
   await stage(
     folder,
-    order,
+    intent,
     { backups, revision: copy.position.revision },
     { clusterId: copy.identity.clusterId, fork, lineage },
   );
 }
 
-/** The directory of a raft-node may be the root of a volume, which no rename can replace. */
+/** Swaps in the staged data of a separate raft-node file by file. Its directory may be the root of a volume, which no rename can replace. */
 function swapInside(folder: string): void {
-  if (existsSync(join(folder, STAGED))) {
+  if (existsSync(join(folder, STAGING_DIRECTORY))) {
     quarantineData(folder);
-    renameSync(join(folder, STAGED), join(folder, STAGED_DATA));
+    renameSync(join(folder, STAGING_DIRECTORY), join(folder, STAGED_DATA));
   }
   if (existsSync(join(folder, STAGED_DATA)) || isPlacingData(folder)) placeStagedData(folder);
 }
 
-function swap({ folder, nodeDir }: DataPlace, aside: string): void {
+function swap({ folder, nodeDir }: DataPlace, quarantineName: string): void {
   const dataDir = dirname(nodeDir);
-  const former = join(folder, aside);
+  const former = join(folder, quarantineName);
   if (existsSync(nodeDir)) {
     mkdirSync(former, { recursive: true, mode: 0o700 });
     if (existsSync(join(dataDir, MEMBER_FILE)))
       copyFileSync(join(dataDir, MEMBER_FILE), join(former, MEMBER_FILE));
     moveInto(former, dataDir, ["member"]);
   }
-  renameSync(join(folder, STAGED), nodeDir);
+  renameSync(join(folder, STAGING_DIRECTORY), nodeDir);
   syncDirectory(dataDir);
   syncDirectory(folder);
 }

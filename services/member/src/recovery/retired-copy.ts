@@ -4,21 +4,18 @@ import { FLAT_RETIREMENT, LINEAGE, retirementOf } from "@quorate/member-folder";
 import { jsonWithIds } from "@quorate/storage";
 import * as z from "zod";
 
-/*
- * A member with retired data waits for a healing, and runs no raft-node that could tell its status. Without a majority it waits for ever,
- * and its data may be the most up-to-date copy. So it tells `quorate recover` about them.
- */
+/** A member with retired data waits to be healed, and runs no raft-node that could report its status. Without a majority it waits for ever, and its data may be the most up-to-date copy. So it reports them to `quorate recover`. */
 
 /** The name of the request, on `Subjects.nodeExtension` of the member's former id. */
 export const RETIRED_COPY = "retired-copy";
 
-const END = z.object({ term: z.int(), index: z.int() });
+const LOG_POSITION = z.object({ term: z.int(), index: z.int() });
 /** The retirement has the field names that members and commands of 0.4.0 use. */
-const ANSWER = z.object({
+const RETIRED_COPY_RESPONSE = z.object({
   lineage: LINEAGE.optional(),
   retirement: FLAT_RETIREMENT,
-  last: END,
-  committed: END,
+  last: LOG_POSITION,
+  committed: LOG_POSITION,
   revision: z.int(),
 });
 
@@ -36,7 +33,7 @@ export function decodeRetiredCopy(payload: Uint8Array): Pick<FoundData, "last" |
   readonly record: MemberRecord;
   readonly clusterId: bigint;
 } {
-  const { lineage, retirement, ...copy } = ANSWER.parse(JSON.parse(textOf(payload)));
+  const { lineage, retirement, ...copy } = RETIRED_COPY_RESPONSE.parse(JSON.parse(textOf(payload)));
   return {
     ...copy,
     record: { ...ACTIVE_RECORD, lineage, retirement: retirementOf(retirement) },

@@ -38,7 +38,7 @@ export interface MemberSettings {
   readonly natsUrl: readonly string[];
   /** File with the secret for the broker; see BrokerSettings. */
   readonly brokerCredentials: string | undefined;
-  /** All founding members, with the ids that etcd would give them. */
+  /** All initial members, with the ids that etcd would give them. */
   readonly founders: readonly FounderIdentity[];
   /** The peer URLs of other members that the options name. */
   readonly givenPeers: readonly string[];
@@ -59,7 +59,7 @@ export function memberSettingsOf(options: MemberOptions): MemberSettings {
     nodeDir: join(dataDir, "member"),
     brokerCredentials:
       options.natsUrl === undefined ? brokerCredentialsPath(dataDir, "member") : options.brokerCredentials,
-    natsUrl: options.natsUrl ?? [reachable(options.listenNatsUrl)],
+    natsUrl: options.natsUrl ?? [toConnectableUrl(options.listenNatsUrl)],
     founders,
     givenPeers: [
       ...founders.filter((founder) => founder.name !== name).flatMap(({ peerUrls }) => peerUrls),
@@ -69,7 +69,7 @@ export function memberSettingsOf(options: MemberOptions): MemberSettings {
 }
 
 /** Replaces the address for "all interfaces" by the one that a local client can connect to. */
-function reachable(url: string): string {
+function toConnectableUrl(url: string): string {
   return url.replace("://0.0.0.0:", "://127.0.0.1:").replace("://[::]:", "://[::1]:");
 }
 
@@ -78,10 +78,10 @@ function reachable(url: string): string {
  * use until it expires, unless this member has its own already. A new one is never made among the files of etcd.
  */
 export function autoTlsDirectoryOf(options: MemberOptions): string {
-  const etcds = join(givenDirectory(options), "fixtures", "client");
-  const own = join(memberDirectory(options), "fixtures", "client");
+  const etcdCertDirectory = join(givenDirectory(options), "fixtures", "client");
+  const ownCertDirectory = join(memberDirectory(options), "fixtures", "client");
   // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start
-  return !existsSync(join(own, "cert.pem")) && hasSelfSignedFiles(etcds) ? etcds : own;
+  return !existsSync(join(ownCertDirectory, "cert.pem")) && hasSelfSignedFiles(etcdCertDirectory) ? etcdCertDirectory : ownCertDirectory;
 }
 
 export function nodeOptionsOf(options: MemberOptions, settings: MemberSettings): GivenNodeOptions {

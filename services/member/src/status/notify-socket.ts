@@ -8,11 +8,9 @@ const AF_UNIX = 1;
 const SOCK_DGRAM_CLOEXEC = 0o2000002;
 
 /**
- * Returns how to talk to the service manager that started this process: systemd's protocol sd_notify, over the socket that
- * NOTIFY_SOCKET names. Without it, messages go nowhere.
+ * Returns a function that notifies the service manager that started this process, by systemd's sd_notify protocol, over the socket that NOTIFY_SOCKET names. Without a socket, messages are dropped.
  *
- * By default systemd hears only the main process of a unit, so no other program can send for it. Node has no datagram sockets for
- * unix addresses, hence the calls of the C library.
+ * By default systemd accepts messages only from the main process of a unit, so no other program can send them. Node has no unix datagram sockets, so this calls the C library.
  */
 export async function notifySocket(
   path: string | undefined,
@@ -26,9 +24,9 @@ export async function notifySocket(
     });
   try {
     const { errno, load } = await import("koffi");
-    const c = load(null);
-    const socket = c.func("int socket(int, int, int)");
-    const sendTo = c.func("int64_t sendto(int, const void *, size_t, int, const void *, uint32_t)");
+    const libc = load(null);
+    const socket = libc.func("int socket(int, int, int)");
+    const sendTo = libc.func("int64_t sendto(int, const void *, size_t, int, const void *, uint32_t)");
     const descriptor = socket(AF_UNIX, SOCK_DGRAM_CLOEXEC, 0) as number;
     const address = socketAddress(path);
     return (message) => {

@@ -49,12 +49,12 @@ export class ServiceNotices {
 
   #ready(live: readonly HealthCheck[]): void {
     this.notify("READY=1");
-    if (this.watchdogMs > 0) this.#report(live);
+    if (this.watchdogMs > 0) this.#pingWatchdog(live);
   }
 
-  /** A main thread that hangs reports nothing, and is restarted. systemd advises to report twice in the time that it allows. */
-  #report(live: readonly HealthCheck[]): void {
-    startTimer(this.watchdogMs / 2, () => this.#report(live));
+  /** Pings the watchdog regularly. A main thread that hangs sends nothing, and is restarted. systemd advises two pings per watchdog interval. */
+  #pingWatchdog(live: readonly HealthCheck[]): void {
+    startTimer(this.watchdogMs / 2, () => this.#pingWatchdog(live));
     // A check may take longer than the watchdog waits, so the last verdict counts meanwhile.
     if (!this.#isChecking && !this.#isStopping) {
       this.#isChecking = true;

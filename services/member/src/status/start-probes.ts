@@ -1,14 +1,18 @@
 import { instantCheck, PageServer } from "@quorate/http-server";
 
 /**
- * Answers probes while a start converts or restores data, which may take longer than a supervisor waits. `/livez` passes, and `/readyz`
+ * Responds to health probes while a start converts or restores data, which may take longer than a supervisor waits. `/livez` passes, and `/readyz`
  * fails with the work that is being done. The gateway takes the addresses over.
  */
 export class StartProbes {
   #server: Promise<PageServer | undefined> | undefined;
   #work = "";
 
-  /** @param urls Those of `--listen-metrics-urls`. The certificates for `https://` belong to the gateway, so these wait for it. */
+  /**
+   * Starts serving the probes, or updates the work that they report.
+   *
+   * @param urls Those of `--listen-metrics-urls`. `https://` ones wait for the gateway, which owns their certificates.
+   */
   open(work: string, urls: readonly string[] = []): void {
     this.#work = work;
     const plain = urls.filter((url) => url.startsWith("http://"));

@@ -32,7 +32,7 @@ export const REPORT = z
     last: { term, index },
   }));
 
-const QUESTION = z.object({
+const BALLOT_REQUEST = z.object({
   takeover: z.discriminatedUnion("kind", [
     z.object({ cluster: ID, kind: z.literal("report") }),
     z.object({ cluster: ID, kind: z.literal("prepare"), ballot: BALLOT }),
@@ -52,22 +52,26 @@ export function reportFields({
   return { member: memberId, directoryId, ...last, voters, acceptor, restoredRevision };
 }
 
-/** A question to a member. Members that don't take data over read only the first two fields, which the question of an initial member has, too. */
+/** Encodes a request to a member. Members that aren't in a takeover read only the first two fields, which an initial member's request has too. */
 export function encodeBallotQuestion(
   requester: bigint,
   clusterId: bigint,
-  question: BallotQuestion,
+  request: BallotQuestion,
 ): Uint8Array {
   return utf8(
-    jsonWithIds({ asker: requester, hasBegun: true, takeover: { cluster: clusterId, ...question } }),
+    jsonWithIds({ asker: requester, hasBegun: true, takeover: { cluster: clusterId, ...request } }),
   );
 }
 
-/** @returns `undefined` for the question of an initial member without data, of a member of another cluster, or a malformed one. */
+/**
+ * Decodes a ballot request. Returns `undefined` if it comes from an initial member without data or from a member of another cluster, or is malformed.
+ *
+ * @returns `undefined` for the question of an initial member without data, of a member of another cluster, or a malformed one.
+ */
 export function decodeBallotQuestion(payload: Uint8Array, clusterId: bigint): BallotQuestion | undefined {
   try {
-    const { cluster, ...question } = QUESTION.parse(JSON.parse(textOf(payload))).takeover;
-    return cluster === clusterId ? question : undefined;
+    const { cluster, ...request } = BALLOT_REQUEST.parse(JSON.parse(textOf(payload))).takeover;
+    return cluster === clusterId ? request : undefined;
   } catch {
     return undefined; // any client may publish here
   }

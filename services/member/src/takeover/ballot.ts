@@ -21,12 +21,13 @@ import type { EtcdEntryId } from "@quorate/etcd-data";
 import { compareLogEnds } from "@quorate/lineage";
 import { includesMajority } from "@quorate/quorum";
 
-/** Numbers of different proposers are never equal. */
+/** A Paxos ballot number. Those of different proposers are never equal. */
 export interface Ballot {
   readonly round: number;
   readonly proposer: bigint;
 }
 
+/** The value on which the members agree by Paxos. */
 export interface Choice {
   /** The member whose data the new cluster continues. */
   readonly source: bigint;
@@ -36,7 +37,7 @@ export interface Choice {
   readonly cluster?: string | undefined;
 }
 
-/** What a member has promised to the others. It must be on disk before a response leaves. */
+/** The Paxos acceptor state of a member: what it has promised to the others. It must be on disk before a response is sent. */
 export interface Acceptor {
   readonly promised: Ballot;
   readonly accepted: { readonly ballot: Ballot; readonly choice: Choice } | undefined;
@@ -44,7 +45,7 @@ export interface Acceptor {
   readonly chosen: Choice | undefined;
 }
 
-/** The situation of a member with data of etcd. */
+/** What a member with data of etcd reports about itself to the others. */
 export interface Report {
   readonly memberId: bigint;
   readonly directoryId: string;
@@ -68,21 +69,25 @@ export type BallotQuestion =
   | { readonly kind: "prepare"; readonly ballot: Ballot }
   | { readonly kind: "accept"; readonly ballot: Ballot; readonly choice: Choice };
 
-/** @returns The new state of the acceptor, and whether it agrees. The state is the same object if nothing has changed. */
+/**
+ * Handles a request as a Paxos acceptor.
+ *
+ * @returns The new state of the acceptor, and whether it agrees. The state is the same object if nothing has changed.
+ */
 export function answerBallot(
   acceptor: Acceptor,
-  question: BallotQuestion,
+  request: BallotQuestion,
 ): { readonly acceptor: Acceptor; readonly agrees: boolean } {
-  if (question.kind === "report") return { acceptor, agrees: true };
-  const { ballot } = question;
+  if (request.kind === "report") return { acceptor, agrees: true };
+  const { ballot } = request;
   const order = compareBallots(ballot, acceptor.promised);
-  if (question.kind === "prepare") {
-    // A repeated question gets the same response.
+  if (request.kind === "prepare") {
+    // A repeated request gets the same response.
     if (order < 0) return { acceptor, agrees: false };
     return { acceptor: order === 0 ? acceptor : { ...acceptor, promised: ballot }, agrees: true };
   }
   if (order < 0) return { acceptor, agrees: false };
-  const accepted = { ballot, choice: question.choice };
+  const accepted = { ballot, choice: request.choice };
   return { acceptor: { ...acceptor, promised: ballot, accepted }, agrees: true };
 }
 
@@ -103,7 +108,7 @@ export function missingVoters(
   return [...new Set(missing)];
 }
 
-/** The logs of all restores end at the same entry, so no rule can prefer one. Only the operator knows which snapshot is wanted. */
+/** Whether members were restored from different snapshots. The logs of all restores end at the same entry, so no rule can prefer one. Only the operator knows which snapshot is wanted. */
 export function areRestoredApart(reports: readonly Report[]): boolean {
   return new Set(reports.flatMap(({ restoredRevision }) => restoredRevision ?? [])).size > 1;
 }
@@ -118,7 +123,11 @@ export function newestOf(reports: readonly Report[]): Report | undefined {
     );
 }
 
-/** @param promises The reports of a majority, given with their promises for one ballot. */
+/**
+ * Returns the choice to propose: the latest accepted one, or else the member with the newest log.
+ *
+ * @param promises The reports of a majority, given with their promises for one ballot.
+ */
 export function choiceFor(promises: readonly Report[]): Choice {
   const accepted = promises
     .flatMap(({ acceptor }) => (acceptor.accepted === undefined ? [] : [acceptor.accepted]))
@@ -136,43 +145,44 @@ export function choiceFor(promises: readonly Report[]): Choice {
 }
 
 /**
- * Proposes a choice if it is the turn of `proposer`, and nobody is missing for it.
+ * Proposes a choice if `proposer` is the member that should propose, and a majority is present.
  *
  * @param reports Those of `proposer` and of all members that it has reached.
- * @param ask Returns the reports of the members that agree, `proposer` among them; empty if it does not agree itself.
+ * @param broadcast Returns the reports of the members that agree, `proposer` among them; empty if it does not agree itself.
  * @returns `undefined` if there was no majority. Then the same or another member tries again.
  */
 export async function proposeSource(
   proposer: bigint,
   reports: readonly Report[],
-  ask: (question: BallotQuestion) => Promise<readonly Report[]>,
+  broadcast: (request: BallotQuestion) => Promise<readonly Report[]>,
 ): Promise<Choice | undefined> {
   // Only one member proposes, so that ballots rarely compete. It is the member with the newest log. If a choice was accepted in an earlier
   // ballot, it is the member with the lowest id.
   const isInterrupted = reports.some(({ acceptor }) => acceptor.accepted !== undefined);
   const ids = reports.map(({ memberId }) => memberId);
-  const next = isInterrupted
-    ? ids.reduce((one, other) => (one < other ? one : other))
+  const designatedProposer = isInterrupted
+    ? ids.reduce((lowest, other) => (lowest < other ? lowest : other))
     : newestOf(reports)?.memberId;
-  if (proposer !== next || missingVoters(reports).length > 0) return undefined;
+  if (proposer !== designatedProposer || missingVoters(reports).length > 0) return undefined;
 
   const round = 1 + maxOf(reports.map(({ acceptor }) => acceptor.promised.round));
   const ballot = { round, proposer };
-  const promises = await ask({ kind: "prepare", ballot });
+  const promises = await broadcast({ kind: "prepare", ballot });
   if (promises.length === 0 || missingVoters(promises).length > 0 || areRestoredApart(promises))
     return undefined;
   const choice = choiceFor(promises);
-  const accepted = await ask({ kind: "accept", ballot, choice });
+  const accepted = await broadcast({ kind: "accept", ballot, choice });
   const isChosen = accepted.length > 0 && missingVoters(accepted, newestOf(promises)).length === 0;
   return isChosen ? choice : undefined;
 }
 
-export function compareBallots(one: Ballot, other: Ballot): number {
-  if (one.round !== other.round) return one.round - other.round;
-  return one.proposer === other.proposer ? 0 : one.proposer < other.proposer ? -1 : 1;
+export function compareBallots(a: Ballot, b: Ballot): number {
+  if (a.round !== b.round) return a.round - b.round;
+  if (a.proposer === b.proposer) return 0;
+  return a.proposer < b.proposer ? -1 : 1;
 }
 
-function isNewer(one: Report, other: Report): boolean {
-  const order = compareLogEnds(one.last, other.last);
-  return order === 0 ? one.memberId < other.memberId : order > 0;
+function isNewer(report: Report, other: Report): boolean {
+  const order = compareLogEnds(report.last, other.last);
+  return order === 0 ? report.memberId < other.memberId : order > 0;
 }

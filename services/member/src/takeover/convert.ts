@@ -44,7 +44,7 @@ export interface ConversionOptions extends LoggedCommandsOptions {
   readonly dataDir: string;
   /** The raft-node's directory in it. */
   readonly nodeDir: string;
-  /** The revision of a restored directory doesn't jump. Only the choice of the source counts. */
+  /** Keeps the revision of a restored directory instead of bumping it. Only the source member's setting counts. */
   readonly keepRevisions?: boolean | undefined;
 }
 
@@ -56,23 +56,20 @@ export interface ConvertedState extends Pick<Offer, "hash" | "rows"> {
 
 const LOG_PARTS = ["raft", "anchor"];
 const ENTRIES_PER_BATCH = 200;
-/** `quorate takeover prepare` ends within a step when it sees that a member has started. */
-const LOCK_MS = 10_000;
+/** How long to wait for the lock on the prepared data. `quorate takeover prepare` ends within one step when it sees that a member has started. */
+const LOCK_WAIT_MS = 10_000;
 const LOCK_PAUSE_MS = 10;
 const REPORT_MS = 5000;
 
-/**
- * Makes a member's state from the data of its stopped etcd. It begins at once with the database, whose entries are all committed, and
- * goes on from prepared data if it can. The rest of the log follows when it is known whose log counts.
- */
+/** Converts the data of a stopped etcd into a member's state. It starts at once with the database, whose entries are all committed, and resumes from prepared data if it can. The rest of the log is applied once it is known whose log counts. */
 export class Conversion implements AsyncDisposable {
   /** The directory of etcd. */
-  readonly #given: string;
-  readonly #copied: Promise<void>;
+  readonly #etcdDirectory: string;
+  readonly #copying: Promise<void>;
   #open: OpenCopy | undefined;
   #lock: Disposable | undefined;
   #isPrepared = false;
-  #isEnded = false;
+  #isDisposed = false;
   #isDone = false;
   #reportAt = performance.now() + REPORT_MS;
 
@@ -80,16 +77,16 @@ export class Conversion implements AsyncDisposable {
     private readonly options: ConversionOptions,
     private readonly dependencies: { readonly logger: Logger },
   ) {
-    this.#given = dirname(options.dataDir);
-    // An earlier start may have ended in the middle. Nothing has used its log, and its state may be worth going on with.
+    this.#etcdDirectory = dirname(options.dataDir);
+    // An earlier start may have been interrupted. Nothing has used its log, and its state may be worth resuming from.
     this.#removeParts(LOG_PARTS);
-    this.#copied = this.#copy();
-    this.#copied.catch(() => undefined); // whoever needs the copy gets the error
+    this.#copying = this.#copy();
+    this.#copying.catch(() => undefined); // whoever needs the copy gets the error
   }
 
-  /** Resolves with the last entry whose effects are copied. */
+  /** Waits until the database is copied, and returns the index of the last entry whose effects it has. */
   async copied(): Promise<number> {
-    await this.#copied;
+    await this.#copying;
     return this.options.folder.withStore(({ consistentIndex }) => consistentIndex);
   }
 
@@ -98,7 +95,7 @@ export class Conversion implements AsyncDisposable {
     const { folder } = this.options;
     const converted = await this.#finish(
       () => folder.log.changes(folder.behindDatabase),
-      (state) => state.seal(seedOf(folder)),
+      (state) => state.seal(initialEffectHash(folder)),
     );
     return converted!;
   }
@@ -107,8 +104,8 @@ export class Conversion implements AsyncDisposable {
   asCopyOf({ entries, hash, rows }: Handover): Promise<ConvertedState | undefined> {
     return this.#finish(
       () => entries,
-      (state, own) => {
-        if (own !== hash) return undefined;
+      (state, ownHash) => {
+        if (ownHash !== hash) return undefined;
         state.adopt(rows);
         return rows;
       },
@@ -124,13 +121,13 @@ export class Conversion implements AsyncDisposable {
 
   /** Prepared data stay for the next start, unless they were used. */
   async [Symbol.asyncDispose](): Promise<void> {
-    if (this.#isEnded) return;
-    this.#isEnded = true;
-    await this.#copied.catch(() => undefined);
+    if (this.#isDisposed) return;
+    this.#isDisposed = true;
+    await this.#copying.catch(() => undefined);
     await this.#close().catch(() => undefined);
     this.#lock?.[Symbol.dispose]();
     if (this.#isDone) return;
-    // etcd needs the room if the operator goes back. An empty state keeps a raft-node from founding a cluster here.
+    // etcd needs the disk space if the operator rolls back. An empty state keeps a raft-node from bootstrapping a cluster here.
     this.#removeParts();
     mkdirSync(join(this.options.nodeDir, "state"));
   }
@@ -138,37 +135,37 @@ export class Conversion implements AsyncDisposable {
   async #copy(): Promise<void> {
     const { logger } = this.dependencies;
     const { folder } = this.options;
-    if (await this.#goOn()) return;
+    if (await this.#resumeInterruptedCopy()) return;
     this.#removeParts();
-    if (!existsSync(preparedDirectory(this.#given))) {
+    if (!existsSync(preparedDirectory(this.#etcdDirectory))) {
       logger.info("converting all data of etcd, because none were prepared");
       return this.#catchUp(this.options.nodeDir, undefined);
     }
-    if (!(await this.#takeLock())) return this.#copyAnew("another process holds them");
-    const verdict = judgePrepared(this.#given, folder);
+    if (!(await this.#takeLock())) return this.#copyFromScratch("another process holds them");
+    const verdict = judgePrepared(this.#etcdDirectory, folder);
     if (verdict.kind !== "usable")
-      return this.#copyAnew(verdict.kind === "unusable" ? verdict.why : HALF_MADE);
+      return this.#copyFromScratch(verdict.kind === "unusable" ? verdict.why : HALF_MADE);
     const { bookmark, progress } = verdict.record;
     logger.info("going on from the prepared data", { revision: progress.revision });
     try {
       this.#isPrepared = true;
-      writePrepared(this.#given, { bookmark, progress, isClosed: false });
-      await this.#catchUp(preparedDirectory(this.#given), progress);
+      writePrepared(this.#etcdDirectory, { bookmark, progress, isClosed: false });
+      await this.#catchUp(preparedDirectory(this.#etcdDirectory), progress);
     } catch (error) {
-      if (this.#isEnded) throw error;
-      await this.#copyAnew(whyUnusable(error));
+      if (this.#isDisposed) throw error;
+      await this.#copyFromScratch(whyUnusable(error));
     }
   }
 
-  /** Finishes the copy of a start that was killed. Without that, a supervisor that kills slow starts would never see one end. */
-  async #goOn(): Promise<boolean> {
+  /** Resumes the copy of a start that was killed, and returns whether it could. Without this, a supervisor that kills slow starts would never see one finish. */
+  async #resumeInterruptedCopy(): Promise<boolean> {
     const { nodeDir, folder } = this.options;
     const { logger } = this.dependencies;
     const state = join(nodeDir, "state");
     if (!existsSync(state) || namesIn(state).length === 0) return false;
     try {
       const { copy } = await this.#openCopy(nodeDir, undefined);
-      // A state without a note may have entries that etcd never commits.
+      // A state without stored progress may have entries that etcd never commits.
       if (copy.loader.note !== undefined) {
         logger.info("going on from the data that an earlier start has converted", {
           revision: copy.progress.revision,
@@ -177,14 +174,14 @@ export class Conversion implements AsyncDisposable {
         return true;
       }
     } catch (error) {
-      if (this.#isEnded) throw error;
+      if (this.#isDisposed) throw error;
       logger.warn(`the data that an earlier start has converted are not used: ${whyUnusable(error)}`);
     }
     await this.#close().catch(() => undefined);
     return false;
   }
 
-  async #copyAnew(why: string): Promise<void> {
+  async #copyFromScratch(why: string): Promise<void> {
     this.dependencies.logger.warn(`the prepared data are not used: ${why}. Converting all data of etcd anew`);
     await this.#close().catch(() => undefined);
     this.#isPrepared = false;
@@ -199,15 +196,17 @@ export class Conversion implements AsyncDisposable {
 
   async #openCopy(directory: string, expected: CopyProgress | undefined): Promise<OpenCopy> {
     const { databasePath } = this.options.folder;
-    return (this.#open = await openCopy({
+    const open = await openCopy({
       directory,
       databasePath,
       expected,
-      pace: (done) => this.#pace(done),
-    }));
+      pace: (done) => this.#afterStep(done),
+    });
+    this.#open = open;
+    return open;
   }
 
-  async #pace({ what, share }: Parameters<Pace>[0]): Promise<void> {
+  async #afterStep({ what, share }: Parameters<Pace>[0]): Promise<void> {
     if (performance.now() >= this.#reportAt) {
       this.#reportAt = performance.now() + REPORT_MS;
       this.#open?.copy.sync();
@@ -217,13 +216,13 @@ export class Conversion implements AsyncDisposable {
       });
     }
     await yieldToOthers();
-    if (this.#isEnded) throw new Error("the conversion is needed no more");
+    if (this.#isDisposed) throw new Error("the conversion is needed no more");
   }
 
   async #takeLock(): Promise<boolean> {
-    for (const end = performance.now() + LOCK_MS; performance.now() < end; await pause(LOCK_PAUSE_MS)) {
+    for (const end = performance.now() + LOCK_WAIT_MS; performance.now() < end; await pause(LOCK_PAUSE_MS)) {
       // A user who may not open the file can't use the data either.
-      const lock = await tryLock(preparedLock(this.#given), "exclusive").catch(() => null);
+      const lock = await tryLock(preparedLock(this.#etcdDirectory), "exclusive").catch(() => null);
       if (lock === null) return false;
       this.#lock = lock;
       if (lock !== undefined) return true;
@@ -231,37 +230,41 @@ export class Conversion implements AsyncDisposable {
     return false;
   }
 
-  /** @param end Makes the state durable, and returns its shared rows; `undefined` if it is of no use. */
+  /**
+   * Applies the remaining entries, and moves the state into the raft-node's directory.
+   *
+   * @param seal Makes the state durable, and returns its shared rows; `undefined` if the state is of no use.
+   */
   async #finish(
     entries: () => Iterable<EntryWithRequest>,
-    end: (state: LoadedState, hash: number) => Offer["rows"] | undefined,
+    seal: (state: LoadedState, hash: number) => Offer["rows"] | undefined,
   ): Promise<ConvertedState | undefined> {
-    await this.#copied;
+    await this.#copying;
     try {
       const { copy, directory } = this.#open!;
       // From here on the copy has entries that etcd may never commit.
       if (this.#isPrepared) rmSync(join(directory, RECORD_FILE));
-      const state = copy.loader.finish(positionOf(this.options));
+      const state = copy.loader.finish(readPosition(this.options));
       await this.#apply(state, entries());
       const hash = state.hash();
-      const rows = end(state, hash);
+      const rows = seal(state, hash);
       if (rows === undefined) return undefined;
       const { position, membership } = state;
       await this.#close();
-      this.#moveHere(directory);
+      this.#moveIntoNodeDir(directory);
       return { position, membership, hash, rows };
     } catch (error) {
       if (!this.#isPrepared) throw error;
-      await this.#copyAnew(whyUnusable(error));
-      return this.#finish(entries, end);
+      await this.#copyFromScratch(whyUnusable(error));
+      return this.#finish(entries, seal);
     }
   }
 
   async #apply(state: LoadedState, entries: Iterable<EntryWithRequest>): Promise<void> {
-    let waiting: CommittedEntry[] = [];
+    let batch: CommittedEntry[] = [];
     const apply = (): void => {
-      if (waiting.length > 0) state.apply(waiting);
-      waiting = [];
+      if (batch.length > 0) state.apply(batch);
+      batch = [];
     };
     const leases = (): ReturnType<LoadedState["leases"]> => {
       apply();
@@ -269,15 +272,15 @@ export class Conversion implements AsyncDisposable {
     };
     for (const entry of entries) {
       const committed = loggedCommand(entry, leases, this.options);
-      waiting.push(committed);
-      if (waiting.length < ENTRIES_PER_BATCH) continue;
+      batch.push(committed);
+      if (batch.length < ENTRIES_PER_BATCH) continue;
       apply();
       await yieldToOthers();
     }
     apply();
   }
 
-  #moveHere(directory: string): void {
+  #moveIntoNodeDir(directory: string): void {
     const { nodeDir } = this.options;
     if (directory !== nodeDir) {
       renameSync(join(directory, "state"), join(nodeDir, "state"));
@@ -300,7 +303,7 @@ export class Conversion implements AsyncDisposable {
 
   #removePrepared(): void {
     try {
-      for (const path of [preparedDirectory(this.#given), preparedLock(this.#given)])
+      for (const path of [preparedDirectory(this.#etcdDirectory), preparedLock(this.#etcdDirectory)])
         rmSync(path, { recursive: true, force: true });
     } catch (error) {
       this.dependencies.logger.warn("cannot delete the prepared data, which are no longer needed", { error });
@@ -308,8 +311,8 @@ export class Conversion implements AsyncDisposable {
   }
 }
 
-/** What etcd's database holds besides the history. All of it is small, and so never prepared. */
-function positionOf({ folder, keepRevisions }: ConversionOptions): LoadedPosition {
+/** Reads what etcd's database holds besides the history. All of that is small, so it is never prepared in advance. */
+function readPosition({ folder, keepRevisions }: ConversionOptions): LoadedPosition {
   const jumps = keepRevisions !== true && needsJump(folder);
   return folder.withStore((store) => ({
     position: {
@@ -338,7 +341,7 @@ function positionOf({ folder, keepRevisions }: ConversionOptions): LoadedPositio
 function membershipOf({ clusterId, memberId, members }: EtcdFolder): Membership {
   type Id = Membership["members"][number]["id"];
   const all = members.all;
-  const idsOf = (given: readonly EtcdMember[]): Id[] => given.map(({ id }) => id as Id);
+  const idsOf = (etcdMembers: readonly EtcdMember[]): Id[] => etcdMembers.map(({ id }) => id as Id);
   return {
     founded: true,
     clusterId,
@@ -360,6 +363,6 @@ function membershipOf({ clusterId, memberId, members }: EtcdFolder): Membership 
 }
 
 /** The first effect hash of the new cluster. */
-function seedOf({ clusterId, memberId, last }: EtcdFolder): number {
+function initialEffectHash({ clusterId, memberId, last }: EtcdFolder): number {
   return crc32(utf8([hexId(clusterId), hexId(memberId), last.term, last.index].join()));
 }

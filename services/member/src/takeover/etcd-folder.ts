@@ -56,12 +56,12 @@ export class EtcdFolder {
    *
    * @throws {DamagedLogError | DamagedDatabaseError} etcd itself would not start with these data.
    */
-  static read(places: EtcdPlaces, bookmark: LogBookmark | undefined): EtcdFolder {
+  static read(paths: EtcdPlaces, bookmark: LogBookmark | undefined): EtcdFolder {
     try {
-      return new EtcdFolder(places, bookmark);
+      return new EtcdFolder(paths, bookmark);
     } catch (error) {
       if (bookmark === undefined || !(error instanceof DamagedLogError)) throw error;
-      return new EtcdFolder(places);
+      return new EtcdFolder(paths);
     }
   }
 
@@ -70,10 +70,10 @@ export class EtcdFolder {
     readonly places: EtcdPlaces,
     readonly bookmark?: LogBookmark,
   ) {
-    this.log = logOf(places, logNames(places), bookmark);
+    this.log = openLog(places, logNames(places), bookmark);
     const snapshot = newestSnapshot(places.snapshots, this.log);
     this.snapshotIndex = snapshot?.at.index ?? 0;
-    this.databasePath = databaseOf(places.snapshots, this.snapshotIndex);
+    this.databasePath = findDatabasePath(places.snapshots, this.snapshotIndex);
     const entries = this.log.outline(this.snapshotIndex);
 
     const { last = { term: 0, index: 0 } } = this.log;
@@ -118,7 +118,7 @@ export class EtcdFolder {
   hasBookmark(bookmark: LogBookmark): boolean {
     if (JSON.stringify(bookmark) === JSON.stringify(this.bookmark)) return true;
     try {
-      return logOf(this.places, logNames(this.places), bookmark).memberId === this.memberId;
+      return openLog(this.places, logNames(this.places), bookmark).memberId === this.memberId;
     } catch (error) {
       if (error instanceof DamagedLogError) return false;
       throw error;
@@ -130,13 +130,13 @@ export class EtcdFolder {
     return logNames(this.places).every((name) => name.slice(0, 16) > bookmark.file.slice(0, 16));
   }
 
-  /** Returns a log with all entries behind `index`, if at most `filesMax` files must be read for it. */
+  /** Returns a log with all entries after `index`, if at most `filesMax` files must be read for it. */
   logAfter(index: number, filesMax: number): EtcdLog | undefined {
     if (this.log.covers(index, this.last.index)) return this.log;
     const names = logNames(this.places);
     const first = names.findLastIndex((name) => Number.parseInt(name.slice(17), 16) <= index + 1);
     if (first < 0 || names.length - first > filesMax) return undefined;
-    const log = logOf(this.places, names.slice(first));
+    const log = openLog(this.places, names.slice(first));
     return log.covers(index, this.last.index) ? log : undefined;
   }
 
@@ -146,10 +146,10 @@ export class EtcdFolder {
 }
 
 /** Reads only the last file with entries, because this happens at every start. */
-export function lastLogFile(places: Pick<EtcdPlaces, "log">): EtcdLog | undefined {
-  for (const name of logNames(places).reverse()) {
+export function lastLogFile(paths: Pick<EtcdPlaces, "log">): EtcdLog | undefined {
+  for (const name of logNames(paths).reverse()) {
     try {
-      const file = logOf(places, [name]);
+      const file = openLog(paths, [name]);
       if (file.last !== undefined) return file;
     } catch (error) {
       // etcd can't run with a corrupt log, and Quorate doesn't need it any more.
@@ -160,12 +160,12 @@ export function lastLogFile(places: Pick<EtcdPlaces, "log">): EtcdLog | undefine
   return undefined;
 }
 
-/** In order. */
+/** Returns the names of the WAL files, in order. */
 function logNames({ log }: Pick<EtcdPlaces, "log">): string[] {
   return namesIn(log).filter(isLogFileName).sort();
 }
 
-function logOf({ log }: Pick<EtcdPlaces, "log">, names: readonly string[], from?: LogBookmark): EtcdLog {
+function openLog({ log }: Pick<EtcdPlaces, "log">, names: readonly string[], from?: LogBookmark): EtcdLog {
   const files = names.map((name) => ({
     name,
     read: (offset: number) => readLogFile(join(log, name), offset),
@@ -191,8 +191,8 @@ function newestSnapshot(folder: string, log: EtcdLog): EtcdSnapshotFile | undefi
   return undefined;
 }
 
-/** etcd renames a database that a leader has sent to `db`. A crash may have come before that. */
-function databaseOf(folder: string, snapshotIndex: number): string {
+/** Returns the path of the current database. etcd renames a database that it has received from a leader to `db`, but may have crashed before that. */
+function findDatabasePath(folder: string, snapshotIndex: number): string {
   const own = join(folder, "db");
   const received = join(folder, `${snapshotIndex.toString(16).padStart(16, "0")}.snap.db`);
   const isOlder = existsSync(received) && withStore(own, (store) => store.consistentIndex < snapshotIndex);

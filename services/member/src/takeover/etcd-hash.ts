@@ -7,7 +7,7 @@ import type { MemberOptions } from "../options/member-options";
 import type { EtcdFolder } from "./etcd-folder";
 import type { EtcdHash } from "./verify-copy";
 
-const ANSWER_MS = 120_000;
+const HASH_TIMEOUT_MS = 120_000;
 
 /**
  * Asks the etcd that runs in a directory for its HashKV, as its peers do it. Its flags name the certificates for that, but no login of a
@@ -33,7 +33,7 @@ export async function askEtcdForHash(
   const request = (url.protocol === "https:" ? https : http).request(url, {
     headers: { "X-Etcd-Cluster-ID": hexId(clusterId), "Content-Length": body.length },
     agent: false,
-    signal: AbortSignal.timeout(ANSWER_MS),
+    signal: AbortSignal.timeout(HASH_TIMEOUT_MS),
     // Go trusts an intermediate CA without its root.
     cert,
     key,
@@ -49,6 +49,6 @@ export async function askEtcdForHash(
     response.destroy();
     throw new Error(`${url.href} answers with status ${response.statusCode}`);
   }
-  const answer = (await json(response)) as { readonly hash?: number; readonly compact_revision?: number };
-  return { hash: answer.hash ?? 0, compactRevision: answer.compact_revision ?? 0 };
+  const result = (await json(response)) as { readonly hash?: number; readonly compact_revision?: number };
+  return { hash: result.hash ?? 0, compactRevision: result.compact_revision ?? 0 };
 }

@@ -43,12 +43,12 @@ export class EtcdMembers {
 
   /** In the order of their ids. */
   get all(): readonly EtcdMember[] {
-    return [...this.#members.values()].sort((one, other) => (one.id < other.id ? -1 : 1));
+    return [...this.#members.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
   /** Ids that must never be used again. */
   get removed(): readonly bigint[] {
-    return [...this.#removed].sort((one, other) => (one < other ? -1 : 1));
+    return [...this.#removed].sort((a, b) => (a < b ? -1 : 1));
   }
 
   get voters(): readonly bigint[] {
@@ -68,8 +68,8 @@ export class EtcdMembers {
     };
     const members = childOf(childOf(root, "0"), "members")?.Children ?? {};
     for (const [id, node] of Object.entries(members)) {
-      const raft = attributesIn(childOf(node, "raftAttributes")?.Value);
-      const published = attributesIn(childOf(node, "attributes")?.Value);
+      const raft = parseAttributes(childOf(node, "raftAttributes")?.Value);
+      const published = parseAttributes(childOf(node, "attributes")?.Value);
       this.#set(parseHexId(id), { ...raft, ...published });
     }
     const removed = childOf(childOf(root, "0"), "removed_members")?.Children ?? {};
@@ -81,7 +81,7 @@ export class EtcdMembers {
   /** For versions of etcd that have the members only in the database. */
   loadDatabase(database: DatabaseReader): void {
     for (const { key, value } of database.rowsOf(EtcdBucket.MEMBERS))
-      this.#set(parseHexId(textOf(key)), attributesIn(textOf(value)));
+      this.#set(parseHexId(textOf(key)), parseAttributes(textOf(value)));
     for (const { key } of database.rowsOf(EtcdBucket.MEMBERS_REMOVED))
       this.#removed.add(parseHexId(textOf(key)));
     const row = database.rowsOf(EtcdBucket.META).find(({ key }) => textOf(key) === CONFIGURATION_KEY);
@@ -105,7 +105,7 @@ export class EtcdMembers {
     if (content.kind === "other" && content.request.kind === "v2") {
       const { path, value } = content.request;
       const memberId = MEMBER_ATTRIBUTES.exec(path)?.[1];
-      if (memberId !== undefined) this.#publish(parseHexId(memberId), attributesIn(value));
+      if (memberId !== undefined) this.#publish(parseHexId(memberId), parseAttributes(value));
       this.#v2.apply(content.request);
     }
     return false;
@@ -114,28 +114,28 @@ export class EtcdMembers {
   /** etcd ignores changes that don't fit, such as the second removal of a member. */
   #change({ kind, memberId, context }: EtcdConfigurationChange): boolean {
     if (this.#removed.has(memberId)) return false;
-    const known = this.#members.get(memberId);
-    const given = context.length === 0 ? {} : attributesIn(textOf(context));
+    const member = this.#members.get(memberId);
+    const attributes = context.length === 0 ? {} : parseAttributes(textOf(context));
     switch (kind) {
       case "add-voter":
       case "add-learner": {
-        const isPromotion = given.isPromote === true;
-        if (isPromotion !== (known !== undefined)) return false;
-        if (isPromotion) this.#members.set(memberId, { ...known!, isLearner: false });
-        else if (this.#isPeerUrlUsed(given)) return false;
-        else this.#set(memberId, { ...given, isLearner: kind === "add-learner" });
+        const isPromotion = attributes.isPromote === true;
+        if (isPromotion !== (member !== undefined)) return false;
+        if (isPromotion) this.#members.set(memberId, { ...member!, isLearner: false });
+        else if (this.#isPeerUrlUsed(attributes)) return false;
+        else this.#set(memberId, { ...attributes, isLearner: kind === "add-learner" });
         this.#v2.count(1);
         return true;
       }
       case "remove":
-        if (known === undefined) return false;
+        if (member === undefined) return false;
         this.#members.delete(memberId);
         this.#removed.add(memberId);
         this.#v2.count(2);
         return true;
       case "update":
-        if (known === undefined) return false;
-        this.#members.set(memberId, { ...known, peerUrls: given.peerURLs ?? [] });
+        if (member === undefined) return false;
+        this.#members.set(memberId, { ...member, peerUrls: attributes.peerURLs ?? [] });
         this.#v2.count(1);
         return false;
     }
@@ -146,8 +146,8 @@ export class EtcdMembers {
   }
 
   #publish(memberId: bigint, { name = "", clientURLs }: Attributes): void {
-    const known = this.#members.get(memberId);
-    if (known !== undefined) this.#members.set(memberId, { ...known, name, clientUrls: clientURLs ?? [] });
+    const member = this.#members.get(memberId);
+    if (member !== undefined) this.#members.set(memberId, { ...member, name, clientUrls: clientURLs ?? [] });
   }
 
   #set(id: bigint, { name = "", peerURLs, clientURLs, isLearner = false }: Attributes): void {
@@ -160,7 +160,7 @@ export function nameOf({ id, name }: Pick<EtcdMember, "id" | "name">): string {
   return name === "" ? hexId(id) : name;
 }
 
-function attributesIn(text: string | undefined): Attributes {
+function parseAttributes(text: string | undefined): Attributes {
   return text === undefined || text === "" ? {} : (JSON.parse(text) as Attributes);
 }
 

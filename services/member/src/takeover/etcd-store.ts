@@ -35,8 +35,8 @@ export class EtcdStore {
       reader.rowsOf(EtcdBucket.META).map(({ key, value }) => [Buffer.from(key).toString(), copyOf(value)]),
     );
     const metaOf = (name: Uint8Array): Uint8Array | undefined => meta.get(Buffer.from(name).toString());
-    this.consistentIndex = numberIn(metaOf(EtcdMeta.CONSISTENT_INDEX)) ?? 0;
-    this.term = numberIn(metaOf(EtcdMeta.TERM));
+    this.consistentIndex = decodeUint64(metaOf(EtcdMeta.CONSISTENT_INDEX)) ?? 0;
+    this.term = decodeUint64(metaOf(EtcdMeta.TERM));
     // etcd finishes a scheduled compaction at its next start.
     const compactions = [EtcdMeta.SCHEDULED_COMPACTION, EtcdMeta.FINISHED_COMPACTION].map((name) => {
       const row = metaOf(name);
@@ -111,6 +111,6 @@ export function changeOf({ main, sub, isTombstone, stored }: EtcdChange): Change
   return { kind: isTombstone ? "delete" : "put", main, sub, kv } as Change;
 }
 
-function numberIn(row: Uint8Array | undefined): number | undefined {
+function decodeUint64(row: Uint8Array | undefined): number | undefined {
   return row?.length === 8 ? Number(Buffer.from(row).readBigUInt64BE()) : undefined;
 }

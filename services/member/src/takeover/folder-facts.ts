@@ -39,13 +39,18 @@ export interface FolderOptions extends FolderFlags {
   readonly walDir?: string | undefined;
 }
 
+/** The longest time that copying one file takes: see `hasOriginalTimestamps`. */
 const COPY_OF_ONE_FILE_MS = 50;
 
-/** Reads what `judgeFolder` asks for, and changes nothing. @throws {StoredMemberError} A file of Quorate is corrupt. */
+/**
+ * Classifies a data directory. It reads only what `judgeFolder` asks for, and changes nothing.
+ *
+ * @throws {StoredMemberError} A file of Quorate is corrupt.
+ */
 export function verdictOn(options: FolderOptions): FolderVerdict {
   const { folder } = options;
   const member = join(folder, "member");
-  const facts = onDemand({
+  const inputs = lazyFields({
     halfRestored: () => [folder, member].find(isHalfRestored),
     contents: () => contentsOf(folder),
     isNested: () => existsSync(join(member, "member")),
@@ -53,12 +58,12 @@ export function verdictOn(options: FolderOptions): FolderVerdict {
     anchored: () => anchorOf(member),
     // A rename changes both times. `chown` changes only the second.
     arrivedAt: () => Math.min(statSync(folder).mtimeMs, statSync(member).ctimeMs),
-    ranAt: () => (hasTrueTimes(folder) ? lastRun(folder) : undefined),
+    ranAt: () => (hasOriginalTimestamps(folder) ? lastRun(folder) : undefined),
     marksRestores: () => recordIn(folder).etcdRestore.isMarked === true,
-    etcd: () => etcdFilesIn(options),
-    own: () => (hasTakenOver(folder) ? ownDirectoryOf(folder) : undefined),
+    etcd: () => inspectEtcdFiles(options),
+    own: () => (hasTakenOver(folder) ? inspectOwnDirectory(folder) : undefined),
   });
-  return judgeFolder(facts, options);
+  return judgeFolder(inputs, options);
 }
 
 export function problemTextIn(folder: string, problem: FolderProblem): string {
@@ -82,14 +87,14 @@ function recordIn(folder: string): MemberRecord {
   return readRecord(join(ownDirectoryIn(folder), "member"));
 }
 
-function etcdFilesIn({ folder, walDir }: FolderOptions): EtcdFiles {
-  const places = etcdPlaces(folder, walDir);
-  const database = join(places.snapshots, "db");
-  return onDemand({
-    log: () => (isEtcdFolder(folder) ? lastLogFile(places) : undefined),
+function inspectEtcdFiles({ folder, walDir }: FolderOptions): EtcdFiles {
+  const paths = etcdPlaces(folder, walDir);
+  const database = join(paths.snapshots, "db");
+  return lazyFields({
+    log: () => (isEtcdFolder(folder) ? lastLogFile(paths) : undefined),
     end: () => {
       try {
-        return new EtcdFolder(places).last;
+        return new EtcdFolder(paths).last;
       } catch {
         return undefined;
       }
@@ -97,16 +102,16 @@ function etcdFilesIn({ folder, walDir }: FolderOptions): EtcdFiles {
     isSeen: () =>
       isSeenRestore(database) ||
       Math.abs(statSync(database).mtimeMs - (recordIn(folder).etcdRestore.writtenAt ?? 0)) < 1,
-    ranAt: () => lastWrite(places.log),
+    ranAt: () => lastWrite(paths.log),
     writtenAt: () => statSync(database).mtimeMs,
     placedAt: () => statSync(database).ctimeMs,
   });
 }
 
-function ownDirectoryOf(folder: string): OwnDirectory {
+function inspectOwnDirectory(folder: string): OwnDirectory {
   const dataDir = join(folder, INSIDE_ETCD);
-  return onDemand({
-    isMarked: () => marksIn(join(folder, "member")).some((mark) => mark === takeoverMarkOf(dataDir)),
+  return lazyFields({
+    isMarked: () => marksIn(join(folder, "member")).some((marker) => marker === takeoverMarkOf(dataDir)),
     needsMark: () => marksIn(dataDir).length > 0,
     hasData: () => readMember(dataDir)?.hasRun === true || hasBegun(join(dataDir, "member")),
     memberId: () => readMember(dataDir)?.memberId,
@@ -119,17 +124,17 @@ function ownDirectoryOf(folder: string): OwnDirectory {
         .filter((name) => existsSync(join(folder, name, takeoverMarkOf(dataDir)!)))
         .flatMap((name) => lastLogFile({ log: join(folder, name, "wal") })?.last ?? []),
     ranAt: () => lastRun(dataDir),
-    hasTrueTimes: () => hasTrueTimes(dataDir),
+    hasTrueTimes: () => hasOriginalTimestamps(dataDir),
   });
 }
 
 /** Returns an object that reads each of its fields when it is asked for. */
-function onDemand<T extends object>(readers: { readonly [Key in keyof T]: () => T[Key] }): T {
+function lazyFields<T extends object>(readers: { readonly [Key in keyof T]: () => T[Key] }): T {
   return new Proxy(readers, { get: (_, key) => readers[key as keyof T]() }) as T;
 }
 
-/** False for a copy with new times. A member changes its anchor long after it has created it, and such a copy does both at once. */
-function hasTrueTimes(dataDir: string): boolean {
+/** Whether the files still have their original timestamps, which a copy may not keep. A member changes its anchor long after creating it, while such a copy does both at once. */
+function hasOriginalTimestamps(dataDir: string): boolean {
   const anchor = statSync(join(dataDir, "member", "anchor"), { throwIfNoEntry: false });
   if (anchor === undefined || anchor.birthtimeMs === 0) return false;
   return Math.abs(anchor.mtimeMs - anchor.birthtimeMs) > COPY_OF_ONE_FILE_MS;

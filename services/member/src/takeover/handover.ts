@@ -6,17 +6,14 @@ import type { Subjects } from "@quorate/wire";
 import * as z from "zod";
 import type { EntryWithRequest } from "./logged-commands";
 
-/*
- * What the source of a takeover gives to the other members, so that they can use their own copies. Only members may ask, and answers go to
- * the inboxes of members, because they hold values and the key of tokens.
- */
+/** What the source of a takeover gives to the other members, so that they can use their own copies. Only members may request it, and responses go to the inboxes of members, because they hold values and the token signing key. */
 
-/** The state of the source, which is final. */
+/** A summary of the source's final state, with which other members can check and complete their own copies. */
 export interface Offer {
   /** See `LoadedState.hash`. */
   readonly hash: number;
   readonly rows: readonly SharedRow[];
-  /** Those of the choice. */
+  /** The data directories in the members' `SourceChoice`. */
   readonly directories: ReadonlyMap<bigint, string>;
 }
 
@@ -35,11 +32,11 @@ export interface HandoverDependencies {
   readonly subjects: Subjects;
 }
 
-/** With `after`, the member asks for the handover. Without it, whether there is one. */
-const QUESTION = z.object({ handover: z.string(), after: z.number().optional() });
-type Question = z.infer<typeof QUESTION>;
+/** With `after`, the member requests the handover. Without it, it only asks whether one is ready. */
+const HANDOVER_REQUEST = z.object({ handover: z.string(), after: z.number().optional() });
+type HandoverRequest = z.infer<typeof HANDOVER_REQUEST>;
 
-interface Head {
+interface ResponseHeader {
   readonly handover: "not-yet" | "ready" | "too-far" | "given";
   readonly hash?: number;
   readonly directories?: readonly (readonly [string, string])[];
@@ -49,36 +46,40 @@ interface Head {
 
 /** A member that lacks more of the log gets a snapshot. */
 const HANDOVER_BYTES_MAX = 128 * 1024 * 1024;
-const LOOK_MS = 1000;
-const FETCH_MS = 30_000;
+const POLL_TIMEOUT_MS = 1000;
+const FETCH_TIMEOUT_MS = 30_000;
 
-/** Answers the other members of one cluster from its creation on, and asks them. It owns the transport. */
+/** Serves handovers to the other members of one cluster, and requests handovers from them. It owns the transport. */
 export class Handovers implements AsyncDisposable {
-  #offered: Offered | undefined;
+  #served: Offered | undefined;
 
   constructor(
     private readonly ids: { readonly memberId: bigint; readonly clusterId: bigint },
     private readonly dependencies: HandoverDependencies,
   ) {
-    serveFounding(dependencies, ids.memberId, ["handover", QUESTION], (question, answer) =>
-      answer(this.#answer(question)),
+    serveFounding(dependencies, ids.memberId, ["handover", HANDOVER_REQUEST], (request, answer) =>
+      answer(this.#handleRequest(request)),
     );
   }
 
-  /** The state must be on disk, with its log. */
-  offer(offered: Offered): void {
-    this.#offered = offered;
+  /** Starts serving this member's state as the source. The state must be on disk, with its log. */
+  offer(state: Offered): void {
+    this.#served = state;
   }
 
-  /** @returns `undefined` if the member doesn't answer: it is down, has restarted, or has joined by a snapshot. */
+  /**
+   * Whether a member has a handover ready. `undefined` if it doesn't respond: it is down, has restarted, or has joined by a snapshot.
+   *
+   * @returns `undefined` if the member doesn't answer: it is down, has restarted, or has joined by a snapshot.
+   */
   async hasOffer(member: bigint): Promise<boolean | undefined> {
-    const answer = await this.#ask(member, {}, LOOK_MS);
+    const answer = await this.#request(member, {}, POLL_TIMEOUT_MS);
     return answer && answer.head.handover === "ready";
   }
 
   /** @param after The last entry whose effects this member has. @returns Why there is none, as a text. */
   async fetch(source: bigint, after: number): Promise<Handover | string> {
-    const answer = await this.#ask(source, { after }, FETCH_MS);
+    const answer = await this.#request(source, { after }, FETCH_TIMEOUT_MS);
     if (answer === undefined) return "the member with the newest data doesn't answer";
     const { handover, hash, directories = [], columns = [], terms = [] } = answer.head;
     if (handover !== "given") return "its etcd was too far behind the newest one";
@@ -86,39 +87,39 @@ export class Handovers implements AsyncDisposable {
     return {
       hash: hash!,
       directories: new Map(directories.map(([id, directory]) => [parseHexId(id), directory])),
-      rows: columns.map((column, at) => ({ column, key: parts[2 * at]!, value: parts[2 * at + 1]! })),
-      entries: terms.map((term, at) => ({
+      rows: columns.map((column, position) => ({ column, key: parts[2 * position]!, value: parts[2 * position + 1]! })),
+      entries: terms.map((term, position) => ({
         term,
-        index: after + 1 + at,
-        data: parts[2 * columns.length + at]!,
+        index: after + 1 + position,
+        data: parts[2 * columns.length + position]!,
       })),
     };
   }
 
   [Symbol.asyncDispose](): PromiseLike<void> {
-    this.#offered = undefined;
+    this.#served = undefined;
     return this.dependencies.transport[Symbol.asyncDispose]();
   }
 
-  #answer({ handover, after }: Question): Uint8Array {
+  #handleRequest({ handover, after }: HandoverRequest): Uint8Array {
     try {
-      const offered = handover === hexId(this.ids.clusterId) ? this.#offered : undefined;
-      if (offered === undefined) return encode({ handover: "not-yet" });
+      const state = handover === hexId(this.ids.clusterId) ? this.#served : undefined;
+      if (state === undefined) return encode({ handover: "not-yet" });
       if (after === undefined) return encode({ handover: "ready" });
-      return encodeHandover(offered, offered.entriesAfter(after));
+      return encodeHandover(state, state.entriesAfter(after));
     } catch {
       // The operator may have deleted etcd's log. A snapshot does as well.
       return encode({ handover: "too-far" });
     }
   }
 
-  #ask(
+  #request(
     member: bigint,
-    asked: Pick<Question, "after">,
+    fields: Pick<HandoverRequest, "after">,
     timeoutMs: number,
-  ): Promise<{ readonly head: Head; readonly parts: readonly Uint8Array[] } | undefined> {
-    const question: Question = { handover: hexId(this.ids.clusterId), ...asked };
-    return askFounding(this.dependencies, member, question, decode, timeoutMs);
+  ): Promise<{ readonly head: ResponseHeader; readonly parts: readonly Uint8Array[] } | undefined> {
+    const request: HandoverRequest = { handover: hexId(this.ids.clusterId), ...fields };
+    return askFounding(this.dependencies, member, request, decode, timeoutMs);
   }
 }
 
@@ -144,7 +145,7 @@ function encodeHandover(
 }
 
 /** The head in JSON, and the parts. Each follows its length (4 bytes). */
-function encode(head: Head, parts: readonly Uint8Array[] = []): Uint8Array {
+function encode(head: ResponseHeader, parts: readonly Uint8Array[] = []): Uint8Array {
   return concatBytes(
     [utf8(JSON.stringify(head)), ...parts].flatMap((part) => {
       const length = new Uint8Array(4);
@@ -157,14 +158,14 @@ function encode(head: Head, parts: readonly Uint8Array[] = []): Uint8Array {
 /** @returns `undefined` for a malformed answer. */
 function decode(
   bytes: Uint8Array,
-): { readonly head: Head; readonly parts: readonly Uint8Array[] } | undefined {
+): { readonly head: ResponseHeader; readonly parts: readonly Uint8Array[] } | undefined {
   const parts: Uint8Array[] = [];
-  for (let at = 0; at < bytes.length;) {
-    const end = at + 4 > bytes.length ? Infinity : at + 4 + readUint32(bytes, at);
+  for (let offset = 0; offset < bytes.length;) {
+    const end = offset + 4 > bytes.length ? Infinity : offset + 4 + readUint32(bytes, offset);
     if (end > bytes.length) return undefined;
-    parts.push(bytes.subarray(at + 4, end));
-    at = end;
+    parts.push(bytes.subarray(offset + 4, end));
+    offset = end;
   }
   const head = parts.shift();
-  return head && { head: JSON.parse(textOf(head)) as Head, parts };
+  return head && { head: JSON.parse(textOf(head)) as ResponseHeader, parts };
 }

@@ -17,11 +17,11 @@ export interface CopyProgress {
   /** The highest consistent index and compact revision that etcd has had. */
   readonly index: number;
   readonly compactRevision: number;
-  /** Up to here etcd had deleted what was compacted, when changes were read last. */
+  /** The revision up to which etcd had finished compacting, when changes were last read. */
   readonly finishedCompaction: number;
   /** Versions before this revision may have ended by deletes that were compacted before they were copied. 0: none. */
   readonly gapBefore: number;
-  /** The copy has all effects of the entries up to here. `undefined`: it was never whole. */
+  /** The copy has all effects of the entries up to this log index. `undefined` if it was never complete. */
   readonly wholeAt: number | undefined;
   /** The copy is compared with etcd's database only once, because that reads all of it. */
   readonly wasCompared: boolean;
@@ -40,7 +40,7 @@ const NOTHING_COPIED: CopyProgress = {
 };
 
 /** Called after each step with the bytes that it has read. The work waits for it, and ends if it throws. */
-export type Pace = (done: {
+export type Pace = (step: {
   readonly what: Phase;
   readonly bytes: number;
   readonly share: number;
@@ -62,17 +62,15 @@ const COMPACTION_BUDGET = 2000;
 const INDEX_AHEAD_MAX = 10;
 
 /**
- * Copies the history of keys from etcd's database into a store, and keeps the copy up to date while etcd runs. The cost of catching up
- * depends on what has changed since, not on the size of the store.
+ * Copies the history of keys from etcd's database into a store, and keeps the copy up to date while etcd runs. The cost of catching up depends on what has changed since, not on the size of the store.
  *
- * etcd only appends to its history, but a compaction may delete changes that aren't copied yet. That does no harm with puts, because a
- * later change follows. Of deletes nothing may be left, so they are searched for afterwards.
+ * etcd only appends to its history, but a compaction may delete changes that aren't copied yet. That does no harm with puts, because a later change follows. A delete may leave no trace, so missed deletes are searched for afterwards.
  */
 export class HistoryCopy {
   readonly loader: StateLoader<CopyProgress>;
   #progress: CopyProgress;
   /** The transaction of etcd from which changes were read last. */
-  #seen: EtcdStore | undefined;
+  #lastReadStore: EtcdStore | undefined;
 
   constructor(
     readonly store: RestoringStore,
@@ -103,7 +101,7 @@ export class HistoryCopy {
       await this.pace({ what: "copying", bytes, share });
     } while (this.#progress.revision < Math.max(goal.revision, this.#progress.compactRevision));
     if (this.#progress.gapBefore > 0) await this.#forgetDeleted(await log());
-    this.#change({ gapBefore: 0, wholeAt: goal.consistentIndex });
+    this.#updateProgress({ gapBefore: 0, wholeAt: goal.consistentIndex });
     return copied;
   }
 
@@ -116,7 +114,7 @@ export class HistoryCopy {
 
   /** Makes the copy durable. */
   sync(change: Partial<CopyProgress> = {}): void {
-    this.#change(change);
+    this.#updateProgress(change);
     this.loader.sync(this.#progress);
   }
 
@@ -125,8 +123,9 @@ export class HistoryCopy {
     let last: EtcdChange | undefined;
     let bytes = 0;
     const { revision, share } = this.database.read((store) => {
-      const [main, sub] = last === undefined ? [this.#progress.revision + 1, 0] : [last.main, last.sub + 1];
-      if (store !== this.#seen) this.#see(store, main);
+      const main = last === undefined ? this.#progress.revision + 1 : last.main;
+      const sub = last === undefined ? 0 : last.sub + 1;
+      if (store !== this.#lastReadStore) this.#onNewTransaction(store, main);
       for (const row of store.history.changes(main, sub)) {
         if (bytes >= STEP_BYTES && row.main > last!.main)
           return { revision: last!.main, share: store.history.shareBefore(row.main) };
@@ -138,8 +137,8 @@ export class HistoryCopy {
       return { revision: store.revision, share: 1 };
     });
     if (last !== undefined)
-      this.#change({ last: { main: last.main, sub: last.sub, checksum: checksumOf(last) } });
-    this.#change({ revision });
+      this.#updateProgress({ last: { main: last.main, sub: last.sub, checksum: checksumOf(last) } });
+    this.#updateProgress({ revision });
     const { compactRevision, gapBefore } = this.#progress;
     const options = {
       compactRevision: compactRevision as Revision,
@@ -150,17 +149,21 @@ export class HistoryCopy {
     return { bytes, share };
   }
 
-  /** @param next The revision with which reading goes on. */
-  #see(store: EtcdStore, next: number): void {
+  /**
+   * Checks a new transaction of etcd against the copy, and records how far etcd has compacted.
+   *
+   * @param next The revision at which reading continues.
+   */
+  #onNewTransaction(store: EtcdStore, next: number): void {
     const before = this.#progress;
     if (relationOf(before, store) === "other") throw new UnusableCopyError(OTHER_HISTORY);
     const { consistentIndex: index, compactRevision, finishedCompaction } = store;
-    const isOvertaken = next > 1 && compactRevision >= next && compactRevision > before.finishedCompaction;
-    this.#change({ index, compactRevision, finishedCompaction, ...(isOvertaken && { gapBefore: next + 1 }) });
-    this.#seen = store;
+    const isNextCompacted = next > 1 && compactRevision >= next && compactRevision > before.finishedCompaction;
+    this.#updateProgress({ index, compactRevision, finishedCompaction, ...(isNextCompacted && { gapBefore: next + 1 }) });
+    this.#lastReadStore = store;
   }
 
-  /** Looks at the keys that the log names, or at all if it doesn't reach back far enough. */
+  /** Removes the keys whose deletes were compacted before they were copied. It checks the keys that the log names, or all keys if the log doesn't reach back far enough. */
   async #forgetDeleted(log: EtcdLog): Promise<void> {
     const { wholeAt, index, gapBefore } = this.#progress;
     const after = [INDEX_AHEAD_MAX, 0]
@@ -177,7 +180,7 @@ export class HistoryCopy {
     }
   }
 
-  #change(change: Partial<CopyProgress>): void {
+  #updateProgress(change: Partial<CopyProgress>): void {
     this.#progress = { ...this.#progress, ...change, step: this.#progress.step + 1 };
   }
 }

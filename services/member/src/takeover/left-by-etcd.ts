@@ -12,7 +12,7 @@ const START_ETCD = "Nothing was changed. Start etcd again";
 /** More keys of etcd 2 are named by their directories. */
 const V2_KEYS_NAMED_MAX = 100;
 
-interface LeftByEtcd {
+interface EtcdDirectoryOptions {
   readonly folder: string;
   /** The directory of etcd's log, if it ran with `--wal-dir`. */
   readonly walDir?: string | undefined;
@@ -20,27 +20,27 @@ interface LeftByEtcd {
 
 /**
  * @throws {StorageLockedError} etcd runs there. It may be stopping.
- * @throws {StoredMemberError} Its data can't be taken over whole. The text says what to do.
+ * @throws {StoredMemberError} Its data can't be taken over completely. The text says what to do.
  */
-export function readEtcdFolder(left: LeftByEtcd): EtcdFolder {
-  const etcd = read(left);
+export function readEtcdFolder(options: EtcdDirectoryOptions): EtcdFolder {
+  const etcd = read(options);
   const refusals = refusalsOf(etcd);
   if (refusals.length > 0)
     throw new StoredMemberError(
-      `Cannot take over the data of etcd in ${left.folder}: ${refusals.join(" Also, ")}`,
+      `Cannot take over the data of etcd in ${options.folder}: ${refusals.join(" Also, ")}`,
     );
   return etcd;
 }
 
-function read({ folder, walDir }: LeftByEtcd): EtcdFolder {
-  const places = etcdPlaces(folder, walDir);
-  const holder = lockHolder(join(places.snapshots, "db"));
+function read({ folder, walDir }: EtcdDirectoryOptions): EtcdFolder {
+  const paths = etcdPlaces(folder, walDir);
+  const holder = lockHolder(join(paths.snapshots, "db"));
   if (holder !== undefined)
     throw new StorageLockedError(
       `Cannot take over the data of etcd in ${folder}: etcd runs there (process ${holder}). Stop it first.`,
     );
   try {
-    return EtcdFolder.read(places, preparedBookmark(folder));
+    return EtcdFolder.read(paths, preparedBookmark(folder));
   } catch (error) {
     const { code, message } = asError(error) as NodeJS.ErrnoException;
     const remedy =

@@ -22,7 +22,7 @@ export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand |
     case "user-add": {
       const request = decodeMessage("AuthUserAddRequest", pb.AuthUserAddRequest, data);
       const noPassword = request.options?.noPassword ?? false;
-      const passwordHash = noPassword ? "" : hashOf(request);
+      const passwordHash = noPassword ? "" : passwordHashOf(request);
       return { action: "user-add", name: request.name, noPassword, passwordHash };
     }
     case "user-delete": {
@@ -37,7 +37,7 @@ export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand |
       return {
         action: "user-change-password",
         name: request.name,
-        passwordHash: isEmpty ? "" : hashOf(request),
+        passwordHash: isEmpty ? "" : passwordHashOf(request),
       };
     }
     case "user-grant-role": {
@@ -95,7 +95,7 @@ export function callerOf(kind: Command["kind"], { user, authRevision }: LoggedCa
 }
 
 /** etcd 3.4 logs the password itself, later versions its hash in base64. */
-function hashOf({ password, hashedPassword }: Record<"password" | "hashedPassword", string>): string {
+function passwordHashOf({ password, hashedPassword }: Record<"password" | "hashedPassword", string>): string {
   return hashedPassword === ""
     ? hashSync(password, BCRYPT_COST)
     : Buffer.from(hashedPassword, "base64").toString();

@@ -58,7 +58,7 @@ function commandOf(
     case "delete-range":
       return { kind: "delete-range", request: { ...decodeDeleteRangeRequest(request.data), prevKv: false } };
     case "txn":
-      return { kind: "txn", request: withoutAnswers(decodeTxnRequest(request.data)) };
+      return { kind: "txn", request: withoutTxnResults(decodeTxnRequest(request.data)) };
     case "compaction":
       return { kind: "compact", request: decodeCompactRequest(request.data) };
     case "lease-grant": {
@@ -85,15 +85,12 @@ function commandOf(
   }
 }
 
-/**
- * Nobody waits for the responses of these requests. Without previous values and large ranges, no limit of responses refuses what etcd has
- * done. The ranges stay, because a transaction fails if one of them is invalid.
- */
-function withoutAnswers({ compare, success, failure }: TxnRequest): TxnRequest {
-  return { compare, success: success.map(withoutAnswer), failure: failure.map(withoutAnswer) };
+/** Strips what a transaction would return, because nobody waits for its response. Without previous values and large ranges, no response size limit can refuse what etcd has applied. The ranges stay, because a transaction fails if one of them is invalid. */
+function withoutTxnResults({ compare, success, failure }: TxnRequest): TxnRequest {
+  return { compare, success: success.map(withoutOpResult), failure: failure.map(withoutOpResult) };
 }
 
-function withoutAnswer(op: RequestOp): RequestOp {
+function withoutOpResult(op: RequestOp): RequestOp {
   switch (op.kind) {
     case "range":
       return { ...op, request: { ...op.request, limit: 1, keysOnly: true } };
@@ -102,7 +99,7 @@ function withoutAnswer(op: RequestOp): RequestOp {
     case "delete-range":
       return { ...op, request: { ...op.request, prevKv: false } };
     case "txn":
-      return { ...op, request: withoutAnswers(op.request) };
+      return { ...op, request: withoutTxnResults(op.request) };
     default:
       return op;
   }

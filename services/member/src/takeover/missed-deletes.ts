@@ -10,10 +10,7 @@ import {
 import type { EtcdDatabase } from "./etcd-store";
 import type { EntryWithRequest } from "./logged-commands";
 
-/*
- * A compaction of etcd leaves nothing of a deleted key. So a key of a copy was deleted if etcd has lost the row of its version, and no
- * later change of it was copied. The log only tells which keys are worth a look. Nothing depends on the results of its requests.
- */
+/** Finds deletes that a copy has missed. A compaction in etcd leaves no trace of a deleted key. So a key of the copy was deleted if etcd no longer has the row of its version, and no later change of it was copied. The log only tells which keys are worth checking. Nothing depends on the results of its requests. */
 
 type Copy = Pick<StateLoader<unknown>, "versionsOf" | "versionsIn" | "leaseKeys">;
 type RequestOp = ReturnType<typeof decodeTxnRequest>["success"][number];
@@ -86,19 +83,19 @@ export function* deletedKeys(
   before: number,
   database: EtcdDatabase,
 ): Generator<DeletedKeys> {
-  let some: Version[] = [];
-  let seen = 0;
+  let batch: Version[] = [];
+  let count = 0;
   for (const { key, modRevision } of versions) {
-    if (modRevision < before) some.push({ key, modRevision });
-    seen += 1;
-    if (seen % STEP_KEYS !== 0) continue;
-    yield missingOf(some, database);
-    some = [];
+    if (modRevision < before) batch.push({ key, modRevision });
+    count += 1;
+    if (count % STEP_KEYS !== 0) continue;
+    yield findMissingVersions(batch, database);
+    batch = [];
   }
-  yield missingOf(some, database);
+  yield findMissingVersions(batch, database);
 }
 
-function missingOf(versions: readonly Version[], database: EtcdDatabase): DeletedKeys {
+function findMissingVersions(versions: readonly Version[], database: EtcdDatabase): DeletedKeys {
   const keys: Uint8Array[] = [];
   let bytes = 0;
   for (const [main, ofRevision] of Map.groupBy(versions, ({ modRevision }) => modRevision)) {

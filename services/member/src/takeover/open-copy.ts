@@ -28,6 +28,6 @@ export async function openCopy({
   const copy = new HistoryCopy(store, stack.use(new EtcdDatabase(databasePath)), pace);
   if (copy.progress.step < (expected?.step ?? 0))
     throw new UnusableCopyError("they are corrupt: their last changes are missing");
-  const owned = stack.move();
-  return { directory, copy, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  const resources = stack.move();
+  return { directory, copy, [Symbol.asyncDispose]: () => resources.disposeAsync() };
 }

@@ -42,9 +42,9 @@ import { Throttle } from "./throttle";
 import { verifyCopy } from "./verify-copy";
 
 export interface PrepareSettings {
-  /** Of etcd's database; `Infinity`: no limit. `undefined`: as much as leaves etcd's writers alone. */
+  /** The rate at which etcd's database is read. `Infinity`: no limit. `undefined`: an automatic rate that doesn't slow down etcd's writers. */
   readonly bytesPerSecond: number | undefined;
-  /** Goes on until etcd stops. */
+  /** Keeps following etcd's changes until etcd stops. */
   readonly follows: boolean;
   /** Asks etcd for its HashKV whatever its size, also if the copy was verified before. */
   readonly asksForHash: boolean;
@@ -52,34 +52,38 @@ export interface PrepareSettings {
 
 export interface PrepareDependencies {
   readonly say: (text: string) => void;
-  /** @param share From 0 to 1; 0 if it is unknown. */
-  readonly progress: (what: Phase, share: number) => void;
-  /** Ends the work in order. */
+  /**
+   * Reports progress.
+   *
+   * @param fraction From 0 to 1; 0 if it is unknown.
+   */
+  readonly progress: (phase: Phase, fraction: number) => void;
+  /** Stops the work gracefully. */
   readonly signal: AbortSignal;
 }
 
 /** etcd commits nothing while it hashes, which takes about a quarter of a second at this size. */
 export const HASHED_BYTES_MAX = 256 * 1024 * 1024;
 const FOLLOW_MS = 1000;
-const ROOM_MS = 200;
-/** A starting member waits this long for the prepared data. */
-const LOOK_MS = 25;
+const DISK_CHECK_MS = 200;
+/** How often the preparation checks whether a member has started. A starting member waits this long for the prepared data. */
+const POLL_MS = 25;
 /** etcd gives up the lock of its database for a moment when it defragments. */
 const RELOCK_MS = 100;
-/** Rounds that only copy what etcd has written during the round before. */
+/** The maximum number of catch-up rounds, each of which copies what etcd wrote during the round before. */
 const ROUNDS_MAX = 5;
-/** Opening a store repeats its last writes, which the member should not have to do. */
+/** The store is reopened after this many bytes. Opening a store replays its last writes, which the member should not have to do. */
 const REOPEN_BYTES = 16 * 1024 * 1024;
-/** Members that etcd stopped a moment earlier get these entries from the source. */
-const MARGIN = { entries: 5000, bytes: 8 * 1024 * 1024 };
+/** How far before the copied index the log bookmark stays. Members whose etcd stopped a moment earlier get these entries from the source. */
+const BOOKMARK_MARGIN = { entries: 5000, bytes: 8 * 1024 * 1024 };
 /** etcd may be writing the last record of its log, or deleting its first file. */
 const READ_ATTEMPTS = 5;
 
 /** etcd needs this much for the next files of its log. It ends if the disk is full. */
 export const FREE_BYTES_MIN = 256 * 1024 * 1024;
 
-class Stopped extends Error {}
-class NoRoom extends Error {}
+class PreparationStopped extends Error {}
+class DiskSpaceLow extends Error {}
 
 /** @throws {StoredMemberError} The directory has no data of etcd that wait for a takeover. */
 export function folderToTakeOver(options: MemberOptions): string {
@@ -110,14 +114,14 @@ export async function readRunningEtcd(
   options: MemberOptions,
   bookmark: LogBookmark | undefined,
 ): Promise<EtcdFolder> {
-  const places = etcdPlaces(givenDirectory(options), options.walDir);
+  const paths = etcdPlaces(givenDirectory(options), options.walDir);
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return EtcdFolder.read(places, bookmark);
+      return EtcdFolder.read(paths, bookmark);
     } catch (error) {
-      const mayPass = error instanceof DamagedLogError || (error as NodeJS.ErrnoException).code === "ENOENT";
-      if (!mayPass || attempt === READ_ATTEMPTS) throw error;
-      await pause(LOOK_MS);
+      const mayBeTransient = error instanceof DamagedLogError || (error as NodeJS.ErrnoException).code === "ENOENT";
+      if (!mayBeTransient || attempt === READ_ATTEMPTS) throw error;
+      await pause(POLL_MS);
     }
   }
 }
@@ -126,7 +130,7 @@ export async function readRunningEtcd(
  * Converts the history of a running etcd into `quorate/prepared` in its directory, or brings that up to date. A kill at any moment leaves
  * data with which the next run goes on, or that it replaces.
  *
- * @returns Whether the prepared data are whole.
+ * @returns Whether the prepared data are complete.
  * @throws {StoredMemberError} The text says what to do.
  */
 export async function prepareTakeover(
@@ -151,7 +155,7 @@ class Preparation {
   #bookmark: LogBookmark | undefined;
   #open: OpenCopy | undefined;
   readonly #throttle: Throttle;
-  #roomDue = 0;
+  #nextDiskCheckAt = 0;
   #isFollowing = false;
 
   constructor(
@@ -166,15 +170,15 @@ class Preparation {
     this.#etcd = etcd;
     this.#throttle = new Throttle(
       { bytesPerSecond: given.settings.bytesPerSecond, processors: availableParallelism() },
-      { now: () => performance.now(), processorMs },
+      { now: () => performance.now(), processorMs: cpuTimeMs },
     );
   }
 
   async run(): Promise<boolean> {
     try {
-      return await this.#goOnOrBegin();
+      return await this.#resumeOrBegin();
     } catch (error) {
-      if (!(error instanceof NoRoom)) throw error;
+      if (!(error instanceof DiskSpaceLow)) throw error;
       this.#remove();
       throw new StoredMemberError(
         `Less than ${mebibytes(FREE_BYTES_MIN)} were free for etcd in ${this.given.folder}, so the prepared data were removed. ` +
@@ -183,7 +187,7 @@ class Preparation {
     }
   }
 
-  async #goOnOrBegin(): Promise<boolean> {
+  async #resumeOrBegin(): Promise<boolean> {
     const { folder } = this.given;
     const verdict = judgePrepared(folder, this.#etcd);
     let why = verdict.kind === "unusable" ? verdict.why : undefined;
@@ -192,7 +196,7 @@ class Preparation {
       try {
         return await this.#work(verdict.record.progress);
       } catch (error) {
-        if (!isOfCopy(error)) throw error;
+        if (!isCopyError(error)) throw error;
         why = whyUnusable(error);
       }
     }
@@ -218,7 +222,7 @@ class Preparation {
         await this.#prepare();
         if (this.given.settings.follows) await this.#follow();
       } catch (error) {
-        if (!(error instanceof Stopped)) throw error;
+        if (!(error instanceof PreparationStopped)) throw error;
       }
       if (hasTakenOver(this.given.folder))
         this.dependencies.say("A member has started, and takes the prepared data.");
@@ -232,10 +236,10 @@ class Preparation {
   async #prepare(): Promise<void> {
     const { say } = this.dependencies;
     const from = this.#copy.progress.revision;
-    await this.#rounds();
+    await this.#catchUpInRounds();
     if (!this.#copy.progress.wasCompared || this.given.settings.asksForHash) {
       await this.#verify();
-      await this.#rounds();
+      await this.#catchUpInRounds();
     }
     await this.#reopen();
     const { revision } = this.#copy.progress;
@@ -245,7 +249,7 @@ class Preparation {
     );
   }
 
-  async #rounds(): Promise<void> {
+  async #catchUpInRounds(): Promise<void> {
     for (let round = 0, before = Infinity; round < ROUNDS_MAX; round += 1) {
       const bytes = await this.#round();
       if (bytes < STEP_BYTES || bytes > before / 2) return;
@@ -276,10 +280,10 @@ class Preparation {
   /** @returns The bytes that were new. */
   async #round(): Promise<number> {
     const copy = this.#copy;
-    const bytes = await copy.catchUp(async () => (await this.#readAgain()).log);
-    await this.#readAgain();
+    const bytes = await copy.catchUp(async () => (await this.#rereadEtcd()).log);
+    await this.#rereadEtcd();
     this.#moveBookmark(copy.progress.wholeAt!);
-    this.#record();
+    this.#saveProgress();
     await copy.compact();
     return bytes;
   }
@@ -289,40 +293,41 @@ class Preparation {
     const { say } = this.dependencies;
     const { databasePath } = this.#etcd;
     const { revision } = this.#copy.progress;
-    let unasked: string | undefined;
-    if (!(await isEtcdRunning(databasePath))) unasked = "etcd doesn't run";
+    let whyNoHash: string | undefined;
+    if (!(await isEtcdRunning(databasePath))) whyNoHash = "etcd doesn't run";
     else if (!settings.asksForHash && statSync(databasePath).size > HASHED_BYTES_MAX)
-      unasked = "etcd would hold back writes while it hashes this much. --hash-kv asks it all the same";
-    const etcds =
-      unasked === undefined
+      whyNoHash = "etcd would hold back writes while it hashes this much. --hash-kv asks it all the same";
+    const etcdHash =
+      whyNoHash === undefined
         ? await askEtcdForHash(this.#etcd, revision, options).catch(
-            (error: unknown) => void (unasked = messageOf(error)),
+            (error: unknown) => void (whyNoHash = messageOf(error)),
           )
         : undefined;
-    const result = await verifyCopy(this.#copy, etcds);
+    const result = await verifyCopy(this.#copy, etcdHash);
     this.#copy.sync({ wasCompared: true });
     if (result === "overtaken")
       return say("Not verified, because etcd has compacted meanwhile. --hash-kv tries again.");
     say(
       result === "hash"
-        ? `Verified: the hash at revision ${revision} is ${etcds!.hash}, as etcd's HashKV.`
-        : `Verified against etcd's database at revision ${revision}, without its HashKV: ${unasked ?? "it covers other revisions"}.`,
+        ? `Verified: the hash at revision ${revision} is ${etcdHash!.hash}, as etcd's HashKV.`
+        : `Verified against etcd's database at revision ${revision}, without its HashKV: ${whyNoHash ?? "it covers other revisions"}.`,
     );
   }
 
   /** @throws {UnusableCopyError} The directory has got another log. */
-  async #readAgain(): Promise<EtcdFolder> {
+  async #rereadEtcd(): Promise<EtcdFolder> {
     const bookmark = this.#bookmark!;
     const etcd = await readRunningEtcd(this.given.options, bookmark);
     const isSame =
       String(etcd) === String(this.#etcd) && (etcd.hasPurged(bookmark) || etcd.hasBookmark(bookmark));
     if (!isSame) throw new UnusableCopyError("etcd's log was replaced meanwhile");
-    return (this.#etcd = etcd);
+    this.#etcd = etcd;
+    return etcd;
   }
 
   #moveBookmark(index: number): void {
     const { log, snapshotIndex } = this.#etcd;
-    this.#bookmark = log.bookmark({ index, margin: MARGIN, outlineAfter: snapshotIndex }) ?? this.#bookmark;
+    this.#bookmark = log.bookmark({ index, margin: BOOKMARK_MARGIN, outlineAfter: snapshotIndex }) ?? this.#bookmark;
     if (this.#bookmark === undefined || this.#bookmark.witness.term <= RESTORED_TERM)
       throw new StoredMemberError(
         `etcd has not served from ${this.given.folder} yet. Start it first, or start Quorate there without a preparation.`,
@@ -335,13 +340,13 @@ class Preparation {
 
   async #openCopy(expected: CopyProgress | undefined): Promise<void> {
     const { folder } = this.given;
-    const directory = preparedDirectory(folder);
+    const preparedPath = preparedDirectory(folder);
     // Opening changes files.
     if (expected !== undefined)
       writePrepared(folder, { bookmark: this.#bookmark!, progress: expected, isClosed: false });
-    const pace: Pace = (done) => this.#pace(done);
-    this.#open = await openCopy({ directory, databasePath: this.#etcd.databasePath, expected, pace });
-    if (expected === undefined) this.#record();
+    const pace: Pace = (done) => this.#afterStep(done);
+    this.#open = await openCopy({ directory: preparedPath, databasePath: this.#etcd.databasePath, expected, pace });
+    if (expected === undefined) this.#saveProgress();
   }
 
   async #reopen(): Promise<void> {
@@ -358,7 +363,7 @@ class Preparation {
     return progress;
   }
 
-  #record(): void {
+  #saveProgress(): void {
     this.#copy.sync();
     writePrepared(this.given.folder, {
       bookmark: this.#bookmark!,
@@ -371,12 +376,12 @@ class Preparation {
     rmSync(preparedDirectory(this.given.folder), { recursive: true, force: true });
   }
 
-  async #pace({ what, bytes, share }: Parameters<Pace>[0]): Promise<void> {
+  async #afterStep({ what, bytes, share }: Parameters<Pace>[0]): Promise<void> {
     if (!this.#isFollowing) this.dependencies.progress(what, share);
     const now = performance.now();
-    if (now >= this.#roomDue) {
-      this.#roomDue = now + ROOM_MS;
-      if (fileSystemOf(this.given.folder).freeBytes < FREE_BYTES_MIN) throw new NoRoom();
+    if (now >= this.#nextDiskCheckAt) {
+      this.#nextDiskCheckAt = now + DISK_CHECK_MS;
+      if (fileSystemOf(this.given.folder).freeBytes < FREE_BYTES_MIN) throw new DiskSpaceLow();
     }
     const index = this.#copy.database.read((store) => store.consistentIndex);
     // Following must keep up with the writers, and costs only as much as they write.
@@ -387,17 +392,17 @@ class Preparation {
   async #wait(milliseconds: number): Promise<void> {
     const end = performance.now() + milliseconds;
     do {
-      await pause(Math.min(Math.max(end - performance.now(), 0), LOOK_MS));
-      if (this.dependencies.signal.aborted || hasTakenOver(this.given.folder)) throw new Stopped();
+      await pause(Math.min(Math.max(end - performance.now(), 0), POLL_MS));
+      if (this.dependencies.signal.aborted || hasTakenOver(this.given.folder)) throw new PreparationStopped();
     } while (performance.now() < end);
   }
 }
 
-function processorMs(): number {
+function cpuTimeMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
 }
 
-function isOfCopy(error: unknown): boolean {
+function isCopyError(error: unknown): boolean {
   return [UnusableCopyError, StorageCorruptionError, StorageOpenError].some((kind) => error instanceof kind);
 }

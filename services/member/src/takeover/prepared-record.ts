@@ -39,8 +39,8 @@ const PREPARED_JSON = {
 export const RECORD_FILE = "prepared.json";
 export const HALF_MADE = "they are half made";
 const TABLE_FILE = /\.(?:sst|blob)$/;
-/** The engine's notes for people, and its lock. */
-const OTHER_FILE = /^(?:LOG|LOCK)/;
+/** Matches RocksDB's info logs and its lock file, which may change. */
+const VOLATILE_FILE = /^(?:LOG|LOCK)/;
 
 /** The directory of the prepared data in a directory of etcd. */
 export function preparedDirectory(folder: string): string {
@@ -53,21 +53,21 @@ export function preparedLock(folder: string): string {
 }
 
 /** Writes the file and syncs it. The copy must be durable as far as `progress` says. */
-export function writePrepared(folder: string, given: Omit<PreparedRecord, "files">): void {
-  const directory = preparedDirectory(folder);
+export function writePrepared(folder: string, fields: Omit<PreparedRecord, "files">): void {
+  const preparedPath = preparedDirectory(folder);
   const isListed = (name: string): boolean =>
-    given.isClosed ? !OTHER_FILE.test(name) : TABLE_FILE.test(name);
+    fields.isClosed ? !VOLATILE_FILE.test(name) : TABLE_FILE.test(name);
   // The engine may still write the tables of an open store. Those that a record of the closed store has listed are complete.
-  const complete = given.isClosed ? undefined : readPrepared(folder);
+  const complete = fields.isClosed ? undefined : readPrepared(folder);
   const names = typeof complete === "object" ? Object.keys(complete.files) : [];
-  const files = (given.isClosed ? readdirSync(join(directory, "state")) : names)
+  const files = (fields.isClosed ? readdirSync(join(preparedPath, "state")) : names)
     .filter(isListed)
     .flatMap((name) => {
-      const mark = fileStamp(join(directory, "state", name));
-      return mark === undefined ? [] : [[name, mark] as const];
+      const stamp = fileStamp(join(preparedPath, "state", name));
+      return stamp === undefined ? [] : [[name, stamp] as const];
     });
-  const record: PreparedRecord = { ...given, files: Object.fromEntries(files) };
-  writeJsonFile(join(directory, RECORD_FILE), PREPARED_JSON, { checksum: checksumOf(record), record });
+  const record: PreparedRecord = { ...fields, files: Object.fromEntries(files) };
+  writeJsonFile(join(preparedPath, RECORD_FILE), PREPARED_JSON, { checksum: checksumOf(record), record });
 }
 
 /** @returns Why there is no usable record, as a text. */
@@ -114,10 +114,10 @@ function ownerProblem(
 }
 
 function fileProblem(folder: string, { files, isClosed }: PreparedRecord): string | undefined {
-  for (const [name, mark] of Object.entries(files)) {
-    const found = fileStamp(join(preparedDirectory(folder), "state", name));
-    if (found === undefined && isClosed) return `they are corrupt: state/${name} is missing`;
-    if (found !== undefined && found !== mark)
+  for (const [name, stamp] of Object.entries(files)) {
+    const actual = fileStamp(join(preparedDirectory(folder), "state", name));
+    if (actual === undefined && isClosed) return `they are corrupt: state/${name} is missing`;
+    if (actual !== undefined && actual !== stamp)
       return `they are corrupt, or were copied: state/${name} has changed`;
   }
   return undefined;
@@ -135,8 +135,8 @@ function historyProblem({ bookmark, progress }: PreparedRecord, etcd: EtcdFolder
 }
 
 function fileStamp(path: string): string | undefined {
-  const found = statSync(path, { bigint: true, throwIfNoEntry: false });
-  return found && `${found.size} ${found.mtimeNs}`;
+  const stats = statSync(path, { bigint: true, throwIfNoEntry: false });
+  return stats && `${stats.size} ${stats.mtimeNs}`;
 }
 
 function checksumOf(record: PreparedRecord): number {

@@ -14,7 +14,7 @@ export function isUnusedRestore({ log }: EtcdFolder): boolean {
   return log.last?.term === RESTORED_TERM && log.snapshots.some(({ term }) => term === RESTORED_TERM);
 }
 
-/** Whether the new cluster must jump, because the restore has left the revision as it was, and nobody has asked for that. */
+/** Whether the new cluster must bump its revision: the restore has left the revision as it was, and nobody has asked to keep it. */
 export function needsJump(folder: EtcdFolder): boolean {
   const isKept = existsSync(join(dirname(folder.places.snapshots), KEEP_REVISIONS_FILE));
   return isUnusedRestore(folder) && !isKept && !folder.withStore(isJustBumped);

@@ -45,7 +45,7 @@ export async function settleFolder(
   const { folder } = options;
   const member = join(folder, "member");
   const dataDir = join(folder, INSIDE_ETCD);
-  for (const directory of [folder, dataDir]) mustBeFree(directory);
+  for (const candidate of [folder, dataDir]) assertNotInUse(candidate);
   if (options.autoHeal === true && !hasTakenOver(folder)) quarantineCorruptIdentity(folder, { logger });
   const verdict = verdictOn(options);
   if (verdict.kind === "refused") {
@@ -56,9 +56,9 @@ export async function settleFolder(
   if (verdict.kind === "ignored") quarantineIgnored(folder, { logger });
   if (verdict.kind === "outdated")
     await quarantineFormer(options, FOLDER_CHANGE_TEXTS[verdict.change], { logger });
-  const isBack = !hasTakenOver(folder) && bringBack(folder, { logger });
+  const wasRestoredFromQuarantine = !hasTakenOver(folder) && restoreFromQuarantine(folder, { logger });
   // etcd may have run on that `member` meanwhile.
-  if (isBack) return settleFolder(options, { logger });
+  if (wasRestoredFromQuarantine) return settleFolder(options, { logger });
   repairOverlaidData(join(ownDirectoryIn(folder), "member"), logger);
   if (hasTakenOver(folder)) {
     // This also gives `member` back to a directory in which it was deleted to free the disk, so that it can be removed or replaced.
@@ -72,10 +72,10 @@ export async function settleFolder(
       { snap: join(member, "snap"), wal: options.walDir ?? join(member, "wal") },
     );
   if (hasBegun(member) && readMember(folder) === undefined)
-    await writeMember(folder, await identityIn(member));
+    await writeMember(folder, await readIdentityFromData(member));
 }
 
-/** A member also starts on a full disk, or if it may only read etcd's files. */
+/** Writes the takeover markers, and only warns if that fails. A member must also start on a full disk, or if it may only read etcd's files. */
 export function tryToMark(folder: string, { logger }: Dependencies): void {
   try {
     markTakeover(folder, join(folder, INSIDE_ETCD));
@@ -102,15 +102,15 @@ async function quarantineFormer(
   const contents = contentsOf(folder);
   // New data that can't be read are refused before anything is changed.
   if (contents === "etcd") readEtcdFolder(options);
-  const found = contents === "quorate" ? await identityIn(member) : undefined;
-  const aside = freeName(folder);
+  const newIdentity = contents === "quorate" ? await readIdentityFromData(member) : undefined;
+  const quarantinePath = nextFormerPath(folder);
   if (hasTakenOver(folder)) {
-    const mark = takeoverMarkOf(dataDir);
-    if (mark !== undefined) removeMarks(member, [mark]);
-    move(folder, dataDir, aside);
+    const marker = takeoverMarkOf(dataDir);
+    if (marker !== undefined) removeMarks(member, [marker]);
+    move(folder, dataDir, quarantinePath);
     logger.warn(
       `${why}, so the former data of this member are quarantined. Delete them when you need them no more`,
-      { aside },
+      { aside: quarantinePath },
     );
     // A `member.json` beside `member` may be that of the new data, or a stale one.
     if (verdictOn(options).kind === "outdated") await quarantineFormer(options, why, { logger });
@@ -118,47 +118,47 @@ async function quarantineFormer(
   }
   // Only the anchor is that of another member, which the start will report.
   const stored = readMember(folder)!;
-  if (found?.memberId === stored.memberId && found.clusterId === stored.clusterId) return;
+  if (newIdentity?.memberId === stored.memberId && newIdentity.clusterId === stored.clusterId) return;
   // After a takeover the broker's files are in Quorate's directory.
-  moveInto(aside, folder, contents === "etcd" ? ["broker", MEMBER_FILE] : [MEMBER_FILE]);
+  moveInto(quarantinePath, folder, contents === "etcd" ? ["broker", MEMBER_FILE] : [MEMBER_FILE]);
   logger.warn(`${why}, and the former data with it. The former identity of this member is quarantined`, {
-    aside,
+    aside: quarantinePath,
   });
 }
 
-/** The data say who the member is, so the file is made anew. */
+/** Quarantines a corrupt `member.json`. The data say who the member is, so the file is then recreated from them. */
 function quarantineCorruptIdentity(folder: string, { logger }: Dependencies): void {
   try {
     readMember(folder);
   } catch (error) {
     if (error instanceof StorageFormatError) throw error; // a newer build wrote it
-    const aside = freeName(folder);
-    moveInto(aside, folder, [MEMBER_FILE]);
-    logger.warn(`healing: the corrupt ${MEMBER_FILE} is quarantined`, { path: aside, error });
+    const quarantinePath = nextFormerPath(folder);
+    moveInto(quarantinePath, folder, [MEMBER_FILE]);
+    logger.warn(`healing: the corrupt ${MEMBER_FILE} is quarantined`, { path: quarantinePath, error });
   }
 }
 
 function quarantineIgnored(folder: string, { logger }: Dependencies): void {
-  const aside = freeName(folder);
-  move(folder, join(folder, "member"), aside);
+  const quarantinePath = nextFormerPath(folder);
+  move(folder, join(folder, "member"), quarantinePath);
   logger.warn(
     "member/ was replaced, but this member has gone on with the former data since. These stay in use, and that directory is quarantined. " +
       "To serve it, put it in the place of member/ again",
-    { aside },
+    { aside: quarantinePath },
   );
 }
 
-/** A `member` that was taken over and is put back stands for all writes since the takeover, too. */
-function bringBack(folder: string, { logger }: Dependencies): boolean {
-  const marks = marksIn(join(folder, "member"));
-  if (marks.length === 0) return false;
+/** Brings quarantined data back into use if the `member` that they were taken over from is put back. That directory stands for all writes since the takeover too. */
+function restoreFromQuarantine(folder: string, { logger }: Dependencies): boolean {
+  const markers = marksIn(join(folder, "member"));
+  if (markers.length === 0) return false;
   const from = asideNames(folder, FORMER_PREFIX)
     .map((name) => join(folder, name))
-    .find((aside) => marks.some((mark) => mark === takeoverMarkOf(aside)));
+    .find((candidate) => markers.some((marker) => marker === takeoverMarkOf(candidate)));
   if (from === undefined) return false;
-  mustBeFree(from);
+  assertNotInUse(from);
   const dataDir = join(folder, INSIDE_ETCD);
-  if (existsSync(dataDir)) move(folder, dataDir, freeName(folder));
+  if (existsSync(dataDir)) move(folder, dataDir, nextFormerPath(folder));
   move(folder, from, dataDir);
   logger.warn("an earlier member/ is back, so the data that were quarantined with it are in use again", {
     from,
@@ -166,16 +166,16 @@ function bringBack(folder: string, { logger }: Dependencies): boolean {
   return true;
 }
 
-/** `member.json` is beside `member`, so it is missing where only that directory was brought. The data know all that it says. */
-async function identityIn(member: string): Promise<Identity> {
+/** Reads a member's identity from its data. `member.json` is beside `member`, so it is missing if only that directory was copied in. */
+async function readIdentityFromData(member: string): Promise<Identity> {
   const { identity, members } = await storedIdentityOf(member);
   const { memberName: name, memberId, clusterId, clusterName: cluster } = identity;
   const peers = members.filter(({ id }) => id !== memberId).flatMap(({ peerUrls }) => peerUrls);
   return { name, memberId, clusterId, cluster, origin: "founder", hasRun: true, peers };
 }
 
-/** A second process would also replace the files of the running member's broker before it finds the data locked. */
-function mustBeFree(dataDir: string): void {
+/** Throws if a member is running in this directory. Otherwise a second process would replace the files of that member's broker before it finds the data locked. */
+function assertNotInUse(dataDir: string): void {
   const holder = lockHolder(join(dataDir, "member", LOG_DIRECTORY, "LOCK"));
   if (holder === undefined) return;
   throw new StorageLockedError(
@@ -183,7 +183,7 @@ function mustBeFree(dataDir: string): void {
   );
 }
 
-function freeName(folder: string): string {
+function nextFormerPath(folder: string): string {
   return join(folder, freeFormerName(folder));
 }
 

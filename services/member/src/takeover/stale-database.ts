@@ -18,7 +18,11 @@ export function stalenessAt(databasePath: string): Staleness | undefined {
   return stalenessOf(new DatabaseReader(file), file.readAt);
 }
 
-/** @returns The time of the file, which stays. A later time would look like a new restore. */
+/**
+ * Writes bytes into a database file, and keeps its modification time, because a later one would look like a new restore.
+ *
+ * @returns That time.
+ */
 export function writeInto(
   databasePath: string,
   { offset, bytes }: { readonly offset: number; readonly bytes: Uint8Array },

@@ -9,9 +9,9 @@ import { decodeBallotQuestion, encodeBallotQuestion, REPORT, reportFields } from
 
 /** The response of another member. */
 export type PeerAnswer =
-  /** It takes data of etcd over, too. */
+  /** The member is also taking over data of etcd. */
   | { readonly kind: "report"; readonly report: Report; readonly agrees: boolean }
-  /** It runs already, so the choice was made. `directories`: those of the choice, if it is the source. */
+  /** The member is already running, so the choice was made. If it is the source, `directories` are those of the choice. */
   | {
       readonly kind: "running";
       readonly clusterId: bigint | undefined;
@@ -24,11 +24,11 @@ export type PeerAnswer =
 export interface TakeoverPeersOptions {
   readonly self: bigint;
   readonly clusterId: bigint;
-  /** Answers a question. What it has promised must be on disk when it returns. */
-  readonly answer: (question: BallotQuestion) => { readonly report: Report; readonly agrees: boolean };
+  /** Handles a request. What it has promised must be on disk when it returns. */
+  readonly answer: (request: BallotQuestion) => { readonly report: Report; readonly agrees: boolean };
 }
 
-const ANSWER = z.object({
+const PEER_RESPONSE = z.object({
   state: z.string().optional(),
   takeover: z.object({ report: REPORT, agrees: z.boolean() }).optional(),
   copy: z.object({ clusterId: ID.optional() }).optional(),
@@ -36,16 +36,13 @@ const ANSWER = z.object({
   directories: TEXTS_BY_ID.prefault({}),
 });
 
-const ANSWER_MS = 500;
+const RESPONSE_TIMEOUT_MS = 500;
 
-/**
- * The connection between the members of a stopped etcd cluster. It uses the subjects on which initial members talk, so that an initial member with an
- * empty disk hears that there are data, and members that run already answer.
- */
+/** The connection between the members of a stopped etcd cluster. It uses the bootstrap subjects, so that an initial member with an empty disk learns that data exist, and members that are already running respond. */
 export class TakeoverPeers implements Disposable {
-  readonly #answering: Subscription;
+  readonly #subscription: Subscription;
 
-  /** From now on it answers the others. */
+  /** Starts responding to the other members at once. */
   constructor(
     private readonly options: TakeoverPeersOptions,
     private readonly dependencies: { readonly transport: Transport; readonly subjects: Subjects },
@@ -53,7 +50,7 @@ export class TakeoverPeers implements Disposable {
     const { self, clusterId, answer } = options;
     // Each initial member gets a response, also one that asks for no ballot.
     const read = (payload: Uint8Array) => ({ question: decodeBallotQuestion(payload, clusterId) });
-    this.#answering = serveFounding(dependencies, self, ["founders", read], ({ question }, reply) => {
+    this.#subscription = serveFounding(dependencies, self, ["founders", read], ({ question }, reply) => {
       const { report, agrees } = answer(question ?? { kind: "report" });
       const copy = {
         clusterId: hexId(clusterId),
@@ -68,19 +65,19 @@ export class TakeoverPeers implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#answering.unsubscribe();
+    this.#subscription.unsubscribe();
   }
 
-  /** Asks all members at once, and waits for half a second at most. */
-  ask(members: readonly bigint[], question: BallotQuestion): Promise<ReadonlyMap<bigint, PeerAnswer>> {
-    const asked = members.map(async (id) => [id, await this.#askOne(id, question)] as const);
-    return Promise.all(asked).then((answers) => new Map(answers));
+  /** Sends a request to all members at once, and waits for half a second at most. */
+  ask(members: readonly bigint[], request: BallotQuestion): Promise<ReadonlyMap<bigint, PeerAnswer>> {
+    const pending = members.map(async (id) => [id, await this.#requestFrom(id, request)] as const);
+    return Promise.all(pending).then((answers) => new Map(answers));
   }
 
-  async #askOne(id: bigint, question: BallotQuestion): Promise<PeerAnswer> {
+  async #requestFrom(id: bigint, request: BallotQuestion): Promise<PeerAnswer> {
     const { self, clusterId } = this.options;
-    const payload = encodeBallotQuestion(self, clusterId, question);
-    const answer = await askFounding(this.dependencies, id, payload, ANSWER, ANSWER_MS);
+    const payload = encodeBallotQuestion(self, clusterId, request);
+    const answer = await askFounding(this.dependencies, id, payload, PEER_RESPONSE, RESPONSE_TIMEOUT_MS);
     if (answer === undefined) return { kind: "none" };
     const { state, takeover, copy, directories } = answer;
     if (state === "empty") return { kind: "empty" };

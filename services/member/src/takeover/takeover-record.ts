@@ -8,7 +8,7 @@ import { StoredMemberError, TAKEOVER_FILE } from "@quorate/member-folder";
 import { FRESH_ACCEPTOR, type Acceptor } from "./ballot";
 import { ACCEPTOR } from "./ballot-text";
 
-/** Notes of a member that takes data of etcd over, in `takeover.json` beside its own data. */
+/** The state of a member that takes over data of etcd, stored in `takeover.json` beside its own data. */
 export interface TakeoverRecord {
   /** The end of etcd's log when the takeover began. If it is elsewhere later, etcd has run again. */
   readonly etcd: EtcdEntryId;
@@ -26,7 +26,7 @@ export function readTakeover(dataDir: string): TakeoverRecord | undefined {
   try {
     return readJsonFile(path, TAKEOVER_JSON);
   } catch (error) {
-    // Another choice than before could lose data, so the member must not begin anew by itself.
+    // Another choice than before could lose data, so the member must not start over by itself.
     throw new StoredMemberError(
       `${path}, which says whose data of etcd the cluster continues, can't be read: ${(error as Error).message}. Restore the file from a copy.`,
     );

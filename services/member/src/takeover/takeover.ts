@@ -34,7 +34,7 @@ export interface TakeoverOptions {
   /** The raft-node's directory in it. */
   readonly nodeDir: string;
   readonly electionTimeoutMs: number;
-  /** `--force-new-cluster`: this member's data count, whatever the others have. */
+  /** Set by `--force-new-cluster`: this member's data count, whatever the others have. */
   readonly isAlone?: boolean;
   /** See `ConversionOptions`. */
   readonly keepRevisions?: boolean | undefined;
@@ -47,37 +47,41 @@ export interface TakeoverDependencies {
     readonly subjects: Subjects;
     readonly cluster: ClusterView;
   }>;
-  /** Called while no choice is known. @throws {OtherNameError} The other members are under another name. */
+  /**
+   * Called while no choice is known.
+   *
+   * @throws {OtherClusterNameError} The other members use another cluster name.
+   */
   readonly checkName?: () => void;
   /** Another connection, whose responses only members can read. It may stay open after the takeover. */
   readonly connectAsNode: () => Promise<HandoverDependencies>;
-  /** Stores the identity of the member. `hasData`: it must never begin without them. */
+  /** Stores the identity of the member. With `hasData`, the member must never start without its data again. */
   readonly begun: (hasData: boolean) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 type Connection = Awaited<ReturnType<TakeoverDependencies["connect"]>>;
-interface Following {
+interface FollowerContext {
   readonly conversion: Conversion;
   readonly handovers: Handovers;
 }
-type Answers = ReadonlyMap<bigint, PeerAnswer>;
+type ResponsesByMember = ReadonlyMap<bigint, PeerAnswer>;
 
 /** Clients wait meanwhile, so the members ask each other often. */
 const PAUSE_MS = 40;
-/** The source offers its state this long. Members that come later get a snapshot. */
-const OFFER_MS = 3_600_000;
-/** Files of etcd's log that the source reads for a member that is behind. It answers nothing else meanwhile. */
-const OFFERED_FILES_MAX = 3;
-/** How long a member asks a running cluster for an offer. The source's broker may connect seconds after that of another member. */
-const OFFER_WAIT_MS = 15_000;
-const OFFER_PAUSE_MS = 200;
-/** How often a member asks for an offer while it reaches the others. */
-const OFFER_ATTEMPTS = 3;
-/** How long a member waits for the same thing before it says so. Members rarely start at the same moment. */
-const SILENT_MS = 5000;
-const REPEAT_TEXT_MS = 30_000;
+/** The source serves its handover for this long. Members that come later get a snapshot. */
+const HANDOVER_SERVE_MS = 3_600_000;
+/** The maximum number of etcd's WAL files that the source reads for a member that is behind. It responds to nothing else meanwhile. */
+const HANDOVER_FILES_MAX = 3;
+/** How long a member asks a running cluster for a handover. The source's broker may connect seconds after that of another member. */
+const HANDOVER_WAIT_MS = 15_000;
+const HANDOVER_POLL_MS = 200;
+/** How often a member asks for a handover while it can reach the others. */
+const HANDOVER_ATTEMPTS = 3;
+/** How long a member waits for the same thing before it logs that. Members rarely start at the same moment. */
+const WAIT_LOG_DELAY_MS = 5000;
+const WAIT_LOG_INTERVAL_MS = 30_000;
 
 /**
  * The first start on data that etcd has left. Each member converts its database, and meanwhile they agree whose log the new cluster
@@ -105,7 +109,7 @@ export class Takeover {
       : undefined;
     this.#record = readTakeover(dataDir) ?? beginTakeover(dataDir, folder.last);
     // Its log is gone. What is left of its state may be the only copy, and a conversion would replace it.
-    if (readRecord(nodeDir).membership.state === "active") throw this.#lostData();
+    if (readRecord(nodeDir).membership.state === "active") throw this.#lostDataError();
     this.#directoryId = directoryIdOf(nodeDir);
   }
 
@@ -115,8 +119,8 @@ export class Takeover {
     await using conversion = new Conversion(this.options, this.dependencies);
     const others = members.all.map(({ id }) => id).filter((id) => id !== memberId);
     if (others.length === 0 || this.options.isAlone === true) {
-      this.#keepChoice({ source: memberId, directories: new Map([[memberId, this.#directoryId]]) });
-      return void (await this.#beSource(conversion));
+      this.#saveChoice({ source: memberId, directories: new Map([[memberId, this.#directoryId]]) });
+      return void (await this.#runAsSource(conversion));
     }
     const { clock } = this.dependencies;
     await using stack = new AsyncDisposableStack();
@@ -126,19 +130,19 @@ export class Takeover {
     ]);
     const handovers = stack.use(new Handovers({ memberId, clusterId }, asNode));
     using peers = new TakeoverPeers(
-      { self: memberId, clusterId, answer: (question) => this.#answer(question) },
+      { self: memberId, clusterId, answer: (question) => this.#handleRequest(question) },
       connection,
     );
     for (;;) {
       const answers = await peers.ask(others, { kind: "report" });
       if (await this.#mayJoin(answers, connection))
-        return await this.#follow(await this.#offering(others, peers, handovers), { conversion, handovers });
+        return await this.#follow(await this.#findServingSource(others, peers, handovers), { conversion, handovers });
       if (this.#choice === undefined) await this.#choose(answers, (question) => peers.ask(others, question));
       const choice = this.#choice;
       if (choice?.source === memberId) {
-        handovers.offer(await this.#beSource(conversion));
-        const kept = stack.move();
-        return void clock.setTimer(OFFER_MS, () => void kept.disposeAsync());
+        handovers.offer(await this.#runAsSource(conversion));
+        const resources = stack.move();
+        return void clock.setTimer(HANDOVER_SERVE_MS, () => void resources.disposeAsync());
       }
       if (this.#choice === undefined) this.dependencies.checkName?.();
       // A member that took part with this directory has never run, so it needn't wait until the source does.
@@ -167,79 +171,79 @@ export class Takeover {
     };
   }
 
-  #answer(question: BallotQuestion): { readonly report: Report; readonly agrees: boolean } {
-    const { acceptor, agrees } = answerBallot(this.#record.acceptor, question);
-    this.#keep({ ...this.#record, acceptor });
+  #handleRequest(request: BallotQuestion): { readonly report: Report; readonly agrees: boolean } {
+    const { acceptor, agrees } = answerBallot(this.#record.acceptor, request);
+    this.#saveRecord({ ...this.#record, acceptor });
     return { report: this.#report, agrees };
   }
 
-  #keepChoice(chosen: Choice): void {
-    this.#keep({ ...this.#record, acceptor: { ...this.#record.acceptor, chosen } });
+  #saveChoice(chosen: Choice): void {
+    this.#saveRecord({ ...this.#record, acceptor: { ...this.#record.acceptor, chosen } });
     const { cluster = this.options.cluster } = chosen;
     if (cluster !== this.options.cluster) throw new OtherNameError(cluster);
   }
 
-  #keep(record: TakeoverRecord): void {
+  #saveRecord(record: TakeoverRecord): void {
     if (record.acceptor === this.#record.acceptor) return;
     writeTakeover(this.options.dataDir, record);
     this.#record = record;
   }
 
   /** Learns the choice from another member, or proposes one. */
-  async #choose(answers: Answers, ask: (question: BallotQuestion) => Promise<Answers>): Promise<void> {
+  async #choose(answers: ResponsesByMember, broadcast: (question: BallotQuestion) => Promise<ResponsesByMember>): Promise<void> {
     const reports = [this.#report, ...reportsIn(answers)];
     if (areRestoredApart(reports)) return;
     const { memberId: source } = this.#folder;
     // If all others are empty, nobody else can be chosen. And a restore has no writes that only a majority would have.
     if (this.#restoredRevision !== undefined && answers.values().every(({ kind }) => kind === "empty"))
-      return this.#keepChoice({ source, directories: new Map([[source, this.#directoryId]]) });
-    const known = reports.find(({ acceptor }) => acceptor.chosen !== undefined)?.acceptor.chosen;
-    if (known !== undefined) return this.#keepChoice(known);
+      return this.#saveChoice({ source, directories: new Map([[source, this.#directoryId]]) });
+    const chosen = reports.find(({ acceptor }) => acceptor.chosen !== undefined)?.acceptor.chosen;
+    if (chosen !== undefined) return this.#saveChoice(chosen);
     const choice = await proposeSource(source, reports, async (question) => {
-      const own = this.#answer(question);
-      return own.agrees ? [own.report, ...reportsIn(await ask(question), true)] : [];
+      const own = this.#handleRequest(question);
+      return own.agrees ? [own.report, ...reportsIn(await broadcast(question), true)] : [];
     });
-    if (choice !== undefined) this.#keepChoice(choice);
+    if (choice !== undefined) this.#saveChoice(choice);
   }
 
   /**
    * Whether this member may begin without data. The source must run, because nobody else has the state. And this member must never have
    * run: an empty member that has forgotten its votes and entries could make the cluster lose writes.
    */
-  async #mayJoin(answers: Answers, { cluster }: Connection): Promise<boolean> {
+  async #mayJoin(answers: ResponsesByMember, { cluster }: Connection): Promise<boolean> {
     const { memberId, clusterId } = this.#folder;
     const running = [...answers].flatMap(([id, answer]) =>
       answer.kind === "running" ? [{ id, ...answer }] : [],
     );
-    const stranger = running.find((other) => other.clusterId !== undefined && other.clusterId !== clusterId);
-    if (stranger !== undefined)
+    const foreignMember = running.find((other) => other.clusterId !== undefined && other.clusterId !== clusterId);
+    if (foreignMember !== undefined)
       throw new StoredMemberError(
-        `Cannot take over the data of ${String(this.#folder)}: ${this.#nameOf(stranger.id)} runs in the cluster ` +
-          `${hexId(stranger.clusterId!)}. If that was made with --force-new-cluster, add this member again. Otherwise give each cluster an --initial-cluster-token of its own.`,
+        `Cannot take over the data of ${String(this.#folder)}: ${this.#nameOf(foreignMember.id)} runs in the cluster ` +
+          `${hexId(foreignMember.clusterId!)}. If that was made with --force-new-cluster, add this member again. Otherwise give each cluster an --initial-cluster-token of its own.`,
       );
     if (running.length === 0) return false;
-    if (this.#choice?.source === memberId) throw this.#lostData();
+    if (this.#choice?.source === memberId) throw this.#lostDataError();
     const directory =
       running.map(({ directories }) => directories.get(memberId)).find((id) => id !== undefined) ??
       this.#choice?.directories.get(memberId);
-    if (directory !== undefined && directory !== this.#directoryId) throw this.#lostData();
+    if (directory !== undefined && directory !== this.#directoryId) throw this.#lostDataError();
     if (directory !== undefined) return true;
     // It was down when the others chose. Only the cluster knows whether it has run since then, and the cluster may need its vote.
-    const asked = running.map(({ id }) => id);
+    const runningIds = running.map(({ id }) => id);
     const list =
       (await cluster.confirmed()) ??
-      reportForAwaitedVoter(await cluster.reports(asked), ({ id }) => id === memberId);
+      reportForAwaitedVoter(await cluster.reports(runningIds), ({ id }) => id === memberId);
     if (list === undefined) return false;
     const self = list.members.find(({ id }) => id === memberId);
     if (self === undefined)
       throw new StoredMemberError(
         `Cannot start ${this.options.name}: the cluster runs, and has removed this member. Add it again, and start it with an empty directory.`,
       );
-    if (self.clientUrls.length > 0) throw this.#lostData();
+    if (self.clientUrls.length > 0) throw this.#lostDataError();
     return true;
   }
 
-  async #beSource(conversion: Conversion): Promise<Offered> {
+  async #runAsSource(conversion: Conversion): Promise<Offered> {
     const folder = this.#folder;
     this.dependencies.logger.info("taking over the data of etcd", {
       member: hexId(folder.memberId),
@@ -252,54 +256,59 @@ export class Takeover {
     const state = await conversion.asSource();
     await this.#begin(state, directories);
     const entriesAfter: Offered["entriesAfter"] = (index) => {
-      const log = folder.logAfter(index, OFFERED_FILES_MAX);
+      const log = folder.logAfter(index, HANDOVER_FILES_MAX);
       return log?.changes(log.after(index));
     };
     return { hash: state.hash, rows: state.rows, directories, entriesAfter };
   }
 
-  /** Returns the source if it offers its state. A missing offer counts only while this member reaches all that it asks. */
-  async #offering(
+  /** Returns the source, if it has a handover ready. An attempt without a handover counts only if all the members that were asked are reachable. */
+  async #findServingSource(
     others: readonly bigint[],
     peers: TakeoverPeers,
     handovers: Handovers,
   ): Promise<bigint | undefined> {
     const { clock } = this.dependencies;
-    const asked = this.#choice === undefined ? others : [this.#choice.source];
-    let unanswered = 0;
-    for (const endAt = clock.now() + OFFER_WAIT_MS; ; await pause(OFFER_PAUSE_MS, clock)) {
-      const answers = [...(await peers.ask(asked, { kind: "report" })).values()];
-      const offers = asked.map(async (id) =>
+    const candidates = this.#choice === undefined ? others : [this.#choice.source];
+    let failedAttempts = 0;
+    for (const endAt = clock.now() + HANDOVER_WAIT_MS; ; await pause(HANDOVER_POLL_MS, clock)) {
+      const answers = [...(await peers.ask(candidates, { kind: "report" })).values()];
+      const readyChecks = candidates.map(async (id) =>
         (await handovers.hasOffer(id)) ? id : Promise.reject(new Error()),
       );
-      const source = await Promise.any(offers).catch(() => undefined);
+      const source = await Promise.any(readyChecks).catch(() => undefined);
       if (source !== undefined || clock.now() >= endAt) return source;
-      if (answers.every(({ kind }) => kind !== "none") && (unanswered += 1) >= OFFER_ATTEMPTS)
-        return undefined;
+      if (answers.some(({ kind }) => kind === "none")) continue;
+      failedAttempts += 1;
+      if (failedAttempts >= HANDOVER_ATTEMPTS) return undefined;
     }
   }
 
   /** Begins with this member's own copy if it equals the source's state, and else without data. */
-  async #follow(source: bigint | undefined, by: Following): Promise<void> {
-    const own =
+  async #follow(source: bigint | undefined, context: FollowerContext): Promise<void> {
+    const ownCopy =
       source === undefined
         ? "the member with the newest data offers them no more"
-        : await this.#ownCopy(source, by).catch((error: unknown) => {
+        : await this.#ownCopy(source, context).catch((error: unknown) => {
             if (error instanceof StoredMemberError) throw error;
             return messageOf(error);
           });
-    if (typeof own !== "string") return this.#begin(own.state, own.directories);
+    if (typeof ownCopy !== "string") return this.#begin(ownCopy.state, ownCopy.directories);
     this.dependencies.logger.warn(
-      `this member gets a snapshot, and doesn't use its own data of etcd: ${own}`,
+      `this member gets a snapshot, and doesn't use its own data of etcd: ${ownCopy}`,
     );
-    await by.conversion.discard();
+    await context.conversion.discard();
     await this.dependencies.begun(false);
   }
 
-  /** @returns Why the copy is of no use, as a text. */
+  /**
+   * Completes this member's own copy with the source's handover. If the copy is of no use, returns the reason as a text.
+   *
+   * @returns Why the copy is of no use, as a text.
+   */
   async #ownCopy(
     source: bigint,
-    { conversion, handovers }: Following,
+    { conversion, handovers }: FollowerContext,
   ): Promise<{ readonly state: ConvertedState; readonly directories: Choice["directories"] } | string> {
     const handover = await handovers.fetch(source, await conversion.copied());
     if (typeof handover === "string") return handover;
@@ -348,7 +357,7 @@ export class Takeover {
     });
   }
 
-  #lostData(): StoredMemberError {
+  #lostDataError(): StoredMemberError {
     const { name, dataDir } = this.options;
     const { memberId } = this.#folder;
     return new StoredMemberError(
@@ -358,17 +367,17 @@ export class Takeover {
     );
   }
 
-  #logWaiting(answers: Answers): void {
+  #logWaiting(answers: ResponsesByMember): void {
     const { clock, logger } = this.dependencies;
     const text = this.#waitingFor(answers);
     const now = clock.now();
-    if (text !== this.#waiting.text) this.#waiting = { text, logAt: now + SILENT_MS };
+    if (text !== this.#waiting.text) this.#waiting = { text, logAt: now + WAIT_LOG_DELAY_MS };
     if (now < this.#waiting.logAt) return;
-    this.#waiting.logAt = now + REPEAT_TEXT_MS;
+    this.#waiting.logAt = now + WAIT_LOG_INTERVAL_MS;
     logger.warn(text);
   }
 
-  #waitingFor(answers: Answers): string {
+  #waitingFor(answers: ResponsesByMember): string {
     const choice = this.#choice;
     if (choice !== undefined)
       return (
@@ -401,7 +410,7 @@ export class Takeover {
   }
 }
 
-function reportsIn(answers: Answers, onlyAgreeing = false): readonly Report[] {
+function reportsIn(answers: ResponsesByMember, onlyAgreeing = false): readonly Report[] {
   return [...answers.values()].flatMap((answer) =>
     answer.kind === "report" && (answer.agrees || !onlyAgreeing) ? [answer.report] : [],
   );

@@ -1,12 +1,12 @@
 import { BytePacer } from "@quorate/base";
 
 const DEFAULT_BYTES_PER_SECOND = 32 * 1024 * 1024;
-/** Of all processors. A busy etcd then keeps more than nine tenths of what it had. */
-const PROCESSOR_SHARE = 0.06;
+/** The fraction of all CPUs that a preparation may use. A busy etcd then keeps more than nine tenths of what it had. */
+const CPU_FRACTION = 0.06;
 /** etcd counts as idle if its consistent index stays the same for so long. */
 const IDLE_MS = 2000;
-/** The start of the process and its other work are not made up for. */
-const STEP_PROCESSOR_MS_MAX = 200;
+/** The most CPU time that counts for one step. The start of the process and its other work don't cause longer pauses. */
+const STEP_CPU_MS_MAX = 200;
 
 export interface ThrottleOptions {
   /** `undefined`: the default rate, and a small share of the processors while etcd writes. */
@@ -17,7 +17,7 @@ export interface ThrottleOptions {
 /** Decides how long a preparation pauses after each step. */
 export class Throttle {
   readonly #pacer: BytePacer;
-  #processorMs: number;
+  #lastCpuTimeMs: number;
   #index: number | undefined;
   #busyUntil = 0;
 
@@ -26,20 +26,24 @@ export class Throttle {
     private readonly dependencies: { readonly now: () => number; readonly processorMs: () => number },
   ) {
     this.#pacer = new BytePacer(options.bytesPerSecond ?? DEFAULT_BYTES_PER_SECOND, dependencies.now());
-    this.#processorMs = dependencies.processorMs();
+    this.#lastCpuTimeMs = dependencies.processorMs();
   }
 
-  /** @param step `index`: etcd's consistent index. `isUrgent`: only the rate counts. @returns Milliseconds. */
+  /**
+   * Returns how many milliseconds to pause after a step.
+   *
+   * @param step `index` is etcd's consistent index. With `isUrgent`, only the byte rate is limited.
+   */
   pauseAfter(step: { readonly bytes: number; readonly index: number; readonly isUrgent: boolean }): number {
     const { bytesPerSecond, processors } = this.options;
     const now = this.dependencies.now();
-    const processorMs = this.dependencies.processorMs();
+    const cpuTimeMs = this.dependencies.processorMs();
     if (step.index !== (this.#index ?? step.index)) this.#busyUntil = now + IDLE_MS;
-    const usedMs = Math.min(processorMs - this.#processorMs, STEP_PROCESSOR_MS_MAX);
-    const isShared = bytesPerSecond === undefined && now < this.#busyUntil && !step.isUrgent;
-    this.#pacer.count(step.bytes, now, isShared ? usedMs / (PROCESSOR_SHARE * processors) : 0);
+    const usedMs = Math.min(cpuTimeMs - this.#lastCpuTimeMs, STEP_CPU_MS_MAX);
+    const limitsCpu = bytesPerSecond === undefined && now < this.#busyUntil && !step.isUrgent;
+    this.#pacer.count(step.bytes, now, limitsCpu ? usedMs / (CPU_FRACTION * processors) : 0);
     this.#index = step.index;
-    this.#processorMs = processorMs;
+    this.#lastCpuTimeMs = cpuTimeMs;
     return this.#pacer.waitMs(now);
   }
 }

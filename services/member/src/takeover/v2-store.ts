@@ -34,7 +34,7 @@ export class V2Store {
   #nextExpiry = Infinity;
 
   load(root: StoredNode, index: number): void {
-    this.#root = loaded(root);
+    this.#root = fromStoredNode(root);
     this.#index = index;
     this.#nextExpiry = 0;
   }
@@ -70,18 +70,21 @@ export class V2Store {
 
   #put(names: readonly string[], request: V2Request): boolean {
     const { prevExists, isRefresh, isDirectory, expiresAt = Infinity } = request;
-    const found = this.#find(names);
-    const value = isRefresh && found !== undefined ? found.value : request.value;
+    const existing = this.#find(names);
+    const value = isRefresh && existing !== undefined ? existing.value : request.value;
     const written = { value, modifiedIndex: this.#index + 1, expiresAt };
     this.#nextExpiry = Math.min(this.#nextExpiry, expiresAt);
     if (prevExists === true || (prevExists === undefined && hasCondition(request))) {
-      if (found === undefined || !meetsCondition(found, request)) return false;
-      if (found.children !== undefined && request.value !== "") return false;
-      Object.assign(found, written);
+      if (existing === undefined || !meetsCondition(existing, request)) return false;
+      if (existing.children !== undefined && request.value !== "") return false;
+      Object.assign(existing, written);
       return true;
     }
-    if (found === undefined ? isRefresh && prevExists === undefined : prevExists === false || found.children)
-      return false;
+    const isRefused =
+      existing === undefined
+        ? isRefresh && prevExists === undefined
+        : prevExists === false || existing.children !== undefined;
+    if (isRefused) return false;
     let parent = this.#root.children;
     for (const name of names.slice(0, -1)) {
       if (parent?.has(name) === false) parent.set(name, directory());
@@ -92,10 +95,10 @@ export class V2Store {
   }
 
   #delete(names: readonly string[], request: V2Request): boolean {
-    const found = this.#find(names);
-    if (found === undefined || !meetsCondition(found, request)) return false;
+    const existing = this.#find(names);
+    if (existing === undefined || !meetsCondition(existing, request)) return false;
     const { isRecursive, isDirectory } = request;
-    if (found.children !== undefined && !isRecursive && (!isDirectory || found.children.size > 0))
+    if (existing.children !== undefined && !isRecursive && (!isDirectory || existing.children.size > 0))
       return false;
     return this.#find(names.slice(0, -1))!.children!.delete(names.at(-1)!);
   }
@@ -133,7 +136,7 @@ function directory(): Node {
   return { value: "", modifiedIndex: 0, expiresAt: Infinity, children: new Map() };
 }
 
-function loaded({
+function fromStoredNode({
   Value: value,
   ModifiedIndex: modifiedIndex = 0,
   ExpireTime = "",
@@ -142,6 +145,6 @@ function loaded({
   // A node that never expires has the year 1.
   const time = Date.parse(ExpireTime);
   const children =
-    Children && new Map(Object.entries(Children).map(([name, child]) => [name, loaded(child)]));
+    Children && new Map(Object.entries(Children).map(([name, child]) => [name, fromStoredNode(child)]));
   return { value, modifiedIndex, expiresAt: time > 0 ? time : Infinity, children: children ?? undefined };
 }

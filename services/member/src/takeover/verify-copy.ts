@@ -13,23 +13,23 @@ export interface EtcdHash {
 /**
  * Reads etcd's history again, and compares it with the current versions of the copy. Must follow `catchUp`.
  *
- * etcd's HashKV covers the changes behind the compact revision, and of the others those that are current. The copy says which these are,
+ * etcd's HashKV covers the changes after the compact revision, and of the others those that are current. The copy says which these are,
  * so the hash differs if it lacks a key.
  *
- * @param etcds HashKV at the revision of the copy.
+ * @param etcdHash etcd's HashKV at the revision of the copy.
  * @returns "overtaken" if etcd has compacted so far meanwhile that nothing can be said; "hash" if its hash could be compared, too.
  * @throws {UnusableCopyError} The copy differs.
  */
 export async function verifyCopy(
   { database, loader, progress: { revision }, pace }: HistoryCopy,
-  etcds: EtcdHash | undefined,
+  etcdHash: EtcdHash | undefined,
 ): Promise<"overtaken" | "rows" | "hash"> {
   let hash = crc32c(utf8("key"));
   let sum = 0;
-  for (let from = { main: 0, sub: 0 }, share = 0; share < 1;) {
+  for (let from = { main: 0, sub: 0 }, fraction = 0; fraction < 1;) {
     const rows: EtcdChange[] = [];
     let bytes = 0;
-    share = database.read(({ history }) => {
+    fraction = database.read(({ history }) => {
       for (const row of history.changes(from.main, from.sub)) {
         if (row.main > revision) break;
         if (bytes >= STEP_BYTES) return Math.min(history.shareBefore(row.main), 0.999);
@@ -40,28 +40,28 @@ export async function verifyCopy(
       return 1;
     });
     const versions = loader.versionsOf(rows.map(({ stored }) => stored.key));
-    for (const [at, row] of rows.entries()) {
+    for (const [index, row] of rows.entries()) {
       const change = changeOf(row);
-      const version = versions[at];
+      const version = versions[index];
       const isCurrent =
         change?.kind === "put" && version?.modRevision === row.main && version.version === change.kv.version;
       if (isCurrent) sum = (sum + hashOfVersion(change.kv)) >>> 0;
       // `snapshot restore --bump-revision` writes a revision without a key, which etcd takes for a key.
-      if (change === undefined) etcds = undefined;
-      if (etcds !== undefined && (isCurrent || row.main > etcds.compactRevision))
+      if (change === undefined) etcdHash = undefined;
+      if (etcdHash !== undefined && (isCurrent || row.main > etcdHash.compactRevision))
         hash = crc32c(row.row.value, crc32c(row.row.key, hash));
     }
-    await pace({ what: "verifying", bytes, share });
+    await pace({ what: "verifying", bytes, share: fraction });
   }
   const compactRevision = database.read((store) => store.compactRevision);
   if (compactRevision > revision) return "overtaken";
   if (sum !== loader.currentSum)
     throw new UnusableCopyError("their keys differ from those in etcd's database");
-  if (etcds === undefined || Math.max(compactRevision, 0) !== Math.max(etcds.compactRevision, 0))
+  if (etcdHash === undefined || Math.max(compactRevision, 0) !== Math.max(etcdHash.compactRevision, 0))
     return "rows";
-  if (hash !== etcds.hash)
+  if (hash !== etcdHash.hash)
     throw new UnusableCopyError(
-      `their hash at revision ${revision} is ${hash}, and etcd's HashKV is ${etcds.hash}`,
+      `their hash at revision ${revision} is ${hash}, and etcd's HashKV is ${etcdHash.hash}`,
     );
   return "hash";
 }
