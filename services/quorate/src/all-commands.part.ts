@@ -14,7 +14,7 @@ export function runCommandLine(): void {
 export function runEtcdTool(name: EtcdTool): void {
   const program = toolProgram(name, process.argv.slice(2));
   runProgram(() => program, {
-    arrange: (words) => toolWords(words, program),
+    arrange: (args) => toolWords(args, program),
     exitCodeAfter: toolExitCode,
     namesStatus: false,
   });

@@ -4,14 +4,14 @@ import { basename } from "node:path";
 export type EtcdTool = "etcdctl" | "etcdutl";
 export type CalledName = "etcd" | EtcdTool | "quorate";
 
-const LINKS: readonly CalledName[] = ["etcd", "etcdctl", "etcdutl"];
+const SYMLINK_NAMES: readonly CalledName[] = ["etcd", "etcdctl", "etcdutl"];
 
-/** Returns the name of one of etcd's programs if this one was started through a link of that name. */
+/** Returns the name under which this program was started: that of one of etcd's programs if it was a link of that name, and otherwise "quorate". */
 export function calledName(): CalledName {
-  return LINKS.find((name) => name === basename(process.argv[1] ?? "", ".js")) ?? "quorate";
+  return SYMLINK_NAMES.find((name) => name === basename(process.argv[1] ?? "", ".js")) ?? "quorate";
 }
 
-/** Lets `ps -C` and `pgrep` find this process, which Node calls MainThread. `process.title` would also overwrite the arguments. */
+/** Sets the process name, so that `ps -C` and `pgrep` find this process, which Node names MainThread. `process.title` would also overwrite the arguments. */
 export function nameProcess(): void {
   try {
     writeFileSync("/proc/self/comm", calledName());
@@ -21,6 +21,6 @@ export function nameProcess(): void {
 }
 
 /** Turns etcd's arguments into those of `quorate`. */
-export function quorateWords(given: readonly string[], name: CalledName): readonly string[] {
-  return name === "etcd" ? ["member", "run", ...given] : given;
+export function quorateWords(args: readonly string[], name: CalledName): readonly string[] {
+  return name === "etcd" ? ["member", "run", ...args] : args;
 }

@@ -10,37 +10,38 @@ export const ETCDCTL_COMMANDS = [
 
 export type EtcdctlCommand = (typeof ETCDCTL_COMMANDS)[number];
 
-/** How much of the program a command line needs. `any` can run them all, but loads the most. */
+/** Which part of the program a command line needs. `any` can run every command, but loads the most code. */
 export type Start =
   | { readonly kind: "member"; readonly flags: readonly string[] }
   | { readonly kind: "service"; readonly service: Service; readonly flags: readonly string[] }
   | { readonly kind: "etcd-tool"; readonly name: EtcdTool }
   | { readonly kind: "etcdctl" | "any" | "etcd-version" };
 
-/** The commands of `etcdctl-commands.part.ts`. The last four are etcdctl's: Quorate answers them with the name of its own command. */
-const OF_SMALL_PART = [
+/** The commands that `etcdctl-commands.part.ts` handles. The last four exist only in etcdctl: for them, Quorate prints the name of its own command. */
+const ETCDCTL_PART_COMMANDS = [
   ...[...ETCDCTL_COMMANDS, "version", "--version", "-V"],
   ...["endpoint", "snapshot", "defrag", "make-mirror"],
 ];
 
-/** Words that the parser of commands answers or refuses itself. U+FFFD marks a word with bytes that aren't UTF-8. */
-const FOR_THE_PARSER = /^(?:-h|--help|--version|--)$|\ufffd/;
+/** Matches arguments that the command-line parser must handle or reject itself. U+FFFD marks an argument with bytes that aren't UTF-8. */
+const NEEDS_PARSER = /^(?:-h|--help|--version|--)$|\ufffd/;
 
-export function chooseStart(given: readonly string[], called: CalledName = "quorate"): Start {
-  if (called === "etcdctl" || called === "etcdutl") return { kind: "etcd-tool", name: called };
-  if (called === "etcd" && given.some((word) => /^--?version(?:=true)?$/.test(word)))
+/** Decides from the command line which part of the program to load. */
+export function chooseStart(argv: readonly string[], invokedAs: CalledName = "quorate"): Start {
+  if (invokedAs === "etcdctl" || invokedAs === "etcdutl") return { kind: "etcd-tool", name: invokedAs };
+  if (invokedAs === "etcd" && argv.some((arg) => /^--?version(?:=true)?$/.test(arg)))
     return { kind: "etcd-version" };
-  const words = quorateWords(given, called);
-  const [first, ...flags] = words[0] === "help" ? [...words.slice(1), "--help"] : words;
-  const service = SERVICES.find((one) => one === first);
+  const args = quorateWords(argv, invokedAs);
+  const [first, ...flags] = args[0] === "help" ? [...args.slice(1), "--help"] : args;
+  const service = SERVICES.find((candidate) => candidate === first);
   if (service !== undefined) return { kind: "service", service, flags };
-  const [name, ...rest] = etcdctlWords(words);
-  const [next = "run"] = rest;
+  const [name, ...commandArgs] = etcdctlWords(args);
+  const [next = "run"] = commandArgs;
   if (
     name === "member" &&
     (next === "run" || next.startsWith("-")) &&
-    !rest.some((word) => FOR_THE_PARSER.test(word))
+    !commandArgs.some((arg) => NEEDS_PARSER.test(arg))
   )
-    return { kind: "member", flags: next === "run" ? rest.slice(1) : rest };
-  return { kind: OF_SMALL_PART.some((one) => one === name) ? "etcdctl" : "any" };
+    return { kind: "member", flags: next === "run" ? commandArgs.slice(1) : commandArgs };
+  return { kind: ETCDCTL_PART_COMMANDS.some((command) => command === name) ? "etcdctl" : "any" };
 }

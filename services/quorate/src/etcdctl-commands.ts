@@ -17,7 +17,7 @@ import { compactCommand, delCommand, getCommand, putCommand, txnCommand } from "
 import type { Dialect } from "./client/dialect";
 import { ETCDCTL_COMMANDS, type EtcdctlCommand } from "./choose-start";
 
-const MAKERS: Readonly<Record<EtcdctlCommand, (dialect: Dialect) => Command>> = {
+const COMMAND_BUILDERS: Readonly<Record<EtcdctlCommand, (dialect: Dialect) => Command>> = {
   put: putCommand,
   get: getCommand,
   del: delCommand,
@@ -39,5 +39,5 @@ const MAKERS: Readonly<Record<EtcdctlCommand, (dialect: Dialect) => Command>> = 
 
 /** Returns the commands for a running cluster. Their names and flags are those of etcdctl. */
 export function kvCommands(dialect: Dialect = "quorate"): Command[] {
-  return ETCDCTL_COMMANDS.map((name) => MAKERS[name](dialect));
+  return ETCDCTL_COMMANDS.map((name) => COMMAND_BUILDERS[name](dialect));
 }

@@ -14,23 +14,23 @@ import { givenWords } from "./terminal/word-bytes";
 
 const LINGER_MS = 500;
 
-let running: Command | undefined;
+let runningCommand: Command | undefined;
 
 type ProgramMaker = () => Command;
 
 /** How the program behaves under the name by which it was called. */
 interface Conventions {
-  /** Puts the given words into the order that the commands need. */
-  readonly arrange: (words: readonly string[]) => readonly string[];
+  /** Rearranges the arguments into the order that the commands need. */
+  readonly arrange: (args: readonly string[]) => readonly string[];
   readonly exitCodeAfter: (error: Error, command: Command | undefined) => number;
-  /** Whether an error of the cluster begins with its status, such as NOT_FOUND. */
+  /** Whether the message for a cluster error begins with its gRPC status, such as NOT_FOUND. */
   readonly namesStatus: boolean;
   /** What the command `version` prints. Default: the same as `--version`. */
   readonly versionText?: string;
 }
 
-const OWN_CONVENTIONS: Conventions = {
-  arrange: (words) => etcdctlWords(quorateWords(words, calledName())),
+const QUORATE_CONVENTIONS: Conventions = {
+  arrange: (args) => etcdctlWords(quorateWords(args, calledName())),
   exitCodeAfter: (error) => (error instanceof CommandError ? error.exitCode : 1),
   namesStatus: true,
   // `--version` stays the bare version, which scripts compare.
@@ -38,41 +38,41 @@ const OWN_CONVENTIONS: Conventions = {
 };
 
 /** Runs the command line of this process, and reports its failure. */
-export function runProgram(makeProgram: ProgramMaker, conventions: Conventions = OWN_CONVENTIONS): void {
-  process.stdout.on("error", endForLostOutput);
+export function runProgram(makeProgram: ProgramMaker, conventions: Conventions = QUORATE_CONVENTIONS): void {
+  process.stdout.on("error", exitOnOutputError);
   void parseAndRun(makeProgram, conventions)
     .catch((error: unknown) => reportFailure(error, conventions))
-    .then(endIfDone);
+    .then(exitIfDone);
 }
 
-/** A connection to a member that hangs must not keep a command alive that has set its exit code. */
-function endIfDone(): void {
+/** Exits soon if the command has set its exit code. A connection to a hanging member must not keep the process alive. */
+function exitIfDone(): void {
   if (process.exitCode === undefined) return;
-  const end = (): void => void process.stdout.write("", () => process.stderr.write("", () => process.exit()));
-  setTimeout(end, LINGER_MS).unref();
+  const flushAndExit = (): void => void process.stdout.write("", () => process.stderr.write("", () => process.exit()));
+  setTimeout(flushAndExit, LINGER_MS).unref();
 }
 
-async function parseAndRun(makeProgram: ProgramMaker, { arrange, versionText }: Conventions): Promise<void> {
-  const given = arrange(givenWords());
-  // Other users of the machine can see the arguments of every process.
-  if (given.some(mayHoldPassword)) {
-    process.title = `${calledName()} ${given[0] ?? ""}`;
+async function parseAndRun(makeProgram: ProgramMaker, { arrange: normalizeArgs, versionText }: Conventions): Promise<void> {
+  const args = normalizeArgs(givenWords());
+  // Overwrite the process title if it may show a password, because other users of the machine can see the arguments of every process.
+  if (args.some(mayHoldPassword)) {
+    process.title = `${calledName()} ${args[0] ?? ""}`;
     nameProcess();
   }
   const program = makeProgram();
-  if (given[0] === "version") return console.log(versionText ?? program.version());
+  if (args[0] === "version") return console.log(versionText ?? program.version());
   program.hook("preAction", (_program, command) => {
-    running = command;
+    runningCommand = command;
   });
-  await program.parseAsync(given, { from: "user" });
+  await program.parseAsync(args, { from: "user" });
 }
 
-function mayHoldPassword(word: string): boolean {
-  return word === "user" || /^--(?:dest-)?(?:user|password|new-user-password)\b/.test(word);
+function mayHoldPassword(arg: string): boolean {
+  return arg === "user" || /^--(?:dest-)?(?:user|password|new-user-password)\b/.test(arg);
 }
 
-/** After `| head` has ended, other programs end by SIGPIPE. Node would print a stack trace. */
-function endForLostOutput(error: NodeJS.ErrnoException): void {
+/** Exits when standard output fails. After `| head` has exited, other programs die quietly from SIGPIPE, but Node would print a stack trace. */
+function exitOnOutputError(error: NodeJS.ErrnoException): void {
   const isHandledByCommand = process.stdout.listenerCount("error") > 1;
   if (isHandledByCommand) return;
   if (error.code === "EPIPE") process.exit(exitCodeOf("SIGPIPE"));
@@ -82,18 +82,18 @@ function endForLostOutput(error: NodeJS.ErrnoException): void {
 
 export async function reportFailure(
   thrown: unknown,
-  { exitCodeAfter, namesStatus }: Conventions = OWN_CONVENTIONS,
+  { exitCodeAfter, namesStatus: printsStatusCode }: Conventions = QUORATE_CONVENTIONS,
 ): Promise<void> {
   const error = asError(thrown);
-  console.error(await describe(error, namesStatus));
-  process.exitCode = exitCodeAfter(error, running);
+  console.error(await describe(error, printsStatusCode));
+  process.exitCode = exitCodeAfter(error, runningCommand);
 }
 
-async function describe(error: Error, namesStatus: boolean): Promise<string> {
+async function describe(error: Error, printsStatusCode: boolean): Promise<string> {
   if (error instanceof QuorateError) {
     const hint = error.outcome === "unknown" ? " (it may have happened all the same)" : "";
-    const text = `Error: ${namesStatus ? `${error.code}: ` : ""}${printable(error.message)}${hint}`;
-    const flags = running?.opts<ConnectionFlags>() ?? {};
+    const text = `Error: ${printsStatusCode ? `${error.code}: ` : ""}${printable(error.message)}${hint}`;
+    const flags = runningCommand?.opts<ConnectionFlags>() ?? {};
     const advice = needsLook(error) ? await reasonForNoAnswer(flags).catch(() => undefined) : adviceOn(error);
     return advice === undefined ? text : `${text}\n${printable(advice)}`;
   }

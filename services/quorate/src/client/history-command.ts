@@ -39,7 +39,7 @@ export function historyCommand(): Command {
       const limit = flags.limit === undefined ? undefined : wholeNumber("--limit", flags.limit);
       if (limit === 0) throw usageError("--limit must be at least 1.");
       const history = await withClient(flags, (client) => client.history(key, { times: true, limit }));
-      // Scripts read the simple format, so there its lines stay as they were.
+      // Scripts parse the simple format, so its lines must stay stable when the output isn't a terminal.
       const isForScript = format === "simple" && !process.stdout.isTTY;
       const views = versionViews(history.versions, { ...flags, isForPeople: !isForScript });
       const wantsBytes = format === "simple" && wantsHex(flags);
@@ -53,9 +53,9 @@ export function historyCommand(): Command {
         process.stderr.write(`Written ${period}. -w table and -w json have the time of each version.\n`);
       if (views.some(({ isHidden }) => isHidden))
         process.stderr.write("The data of Secrets is hidden. --show-secrets shows it.\n");
-      const end = endOf(history);
-      // Not on standard output, which scripts read. The other formats have fields for it.
-      if ((format === "simple" || format === "table") && end !== undefined) process.stderr.write(`${end}\n`);
+      const truncationHint = endOf(history);
+      // The hint goes to standard error, because scripts read standard output. The other formats have fields for it.
+      if ((format === "simple" || format === "table") && truncationHint !== undefined) process.stderr.write(`${truncationHint}\n`);
     });
 }
 
@@ -91,8 +91,8 @@ export function renderHistory(
     case "table":
       return table(
         ["REVISION", "CHANGE", "VALUE", "VERSION", "WHEN"],
-        versions.map(({ type, revision: at, keyValue, time, lines }) => [
-          String(at),
+        versions.map(({ type, revision: versionRevision, keyValue, time, lines }) => [
+          String(versionRevision),
           type,
           lines ?? keyValue.text.split("\n"),
           type === "put" ? String(keyValue.version) : "",
@@ -102,7 +102,7 @@ export function renderHistory(
   }
 }
 
-/** Tells why the history ends there, if it may have begun earlier. */
+/** Returns a hint that says why the listed history ends where it does, if older versions may exist or have existed. */
 export function endOf({ versions, compactRevision, more }: KeyHistory): string | undefined {
   if (more) return "There are older versions. Raise --limit to see them.";
   if (compactRevision > 0)

@@ -38,8 +38,8 @@ interface TxnFlags extends KvFlags {
   readonly elseOnly?: boolean;
 }
 
-/** The exit code of a transaction whose conditions don't hold. After 1, a script can't know which branch has run. */
-const CONDITIONS_FAILED = 3;
+/** The exit code of a transaction whose conditions don't hold. With exit code 1, a script couldn't know which branch has run. */
+const EXIT_CONDITIONS_FAILED = 3;
 
 export function putCommand(dialect: Dialect): Command {
   return hexOption(clusterCommand("put"))
@@ -95,7 +95,7 @@ export function getCommand(dialect: Dialect): Command {
         flags,
         async (client, call) => {
           const result = await client.range(range, { ...options, ...call });
-          // A key that exists is most likely the one that was meant.
+          // Complain about a key that looks like a prefix only if it doesn't exist. If it exists, it is most likely the one that was meant.
           if (dialect === "quorate" && result.count === 0) refusePrefixAsKey(range, flags);
           return result;
         },
@@ -160,7 +160,7 @@ export function txnCommand(dialect: Dialect, render: typeof renderTransaction = 
               .else(...otherwise)
               .commit(call);
           });
-          if (!result.succeeded && dialect === "quorate") process.exitCode = CONDITIONS_FAILED;
+          if (!result.succeeded && dialect === "quorate") process.exitCode = EXIT_CONDITIONS_FAILED;
           return result;
         },
         (result, format) => render(resultEscaper(flags, format)(result), format),

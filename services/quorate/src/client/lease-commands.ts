@@ -63,7 +63,7 @@ function keepAliveCommand(dialect: Dialect): Command {
       await withClient(
         { ...flags, followsQuorum: true, changesSharedLeases: dialect === "etcdctl" },
         async (client) => {
-          // As etcdctl does, the command outlasts an outage for as long as the lease may live.
+          // Like etcdctl, keep retrying through an outage for as long as the lease may still be alive.
           let aliveUntil = -Infinity;
           for (;;) {
             const { result: renewed, header } = await repeatUntil(aliveUntil, () =>
@@ -76,8 +76,8 @@ function keepAliveCommand(dialect: Dialect): Command {
             await pause((renewed.ttlSeconds * 1000) / 3);
           }
           if (flags.once === true) throw new RelayedError("etcdserver: requested lease not found");
-          const isParsed = format === "json" || format === "fields";
-          process[isParsed ? "stderr" : "stdout"].write(`lease ${leaseText(id)} expired or revoked.\n`);
+          const isMachineReadable = format === "json" || format === "fields";
+          process[isMachineReadable ? "stderr" : "stdout"].write(`lease ${leaseText(id)} expired or revoked.\n`);
         },
       );
     });
@@ -94,7 +94,7 @@ function timeToLiveCommand(): Command {
       await printCall(
         flags,
         (client, options) => client.timeToLive(id, { ...options, keys }),
-        (left, format, header) => renderTimeToLive(id, left, keys, format, header),
+        (timeToLive, format, header) => renderTimeToLive(id, timeToLive, keys, format, header),
       );
     });
 }

@@ -25,18 +25,18 @@ export function lockCommand(dialect: Dialect): Command {
     .argument("<name>", "", wordBytes)
     .argument("[command...]", "command after --, whose exit code is returned")
     .option("--ttl <seconds>", "time until the lock is released if this process crashes", "10")
-    .action(async (name: Uint8Array, words: readonly string[], flags: LockFlags) => {
+    .action(async (name: Uint8Array, command: readonly string[], flags: LockFlags) => {
       if (dialect === "quorate" && name.length === 0) throw usageError("The name of the lock is empty.");
-      if (dialect === "quorate" && words.length === 0 && process.argv.at(-1) === "--")
+      if (dialect === "quorate" && command.length === 0 && process.argv.at(-1) === "--")
         throw usageError("The command after -- is missing. To hold the lock until Ctrl-C, leave -- out.");
       const format = parseOutputFormat(flags.writeOut);
       const ttlSeconds = wholeNumber("--ttl", flags.ttl, { min: -Infinity });
       process.exitCode = await withClient({ ...flags, followsQuorum: true }, (client) =>
         interruptible(async (signal) => {
           await using lock = await client.mutex(name, { ttlSeconds }).lock({ signal });
-          const [program, ...args] = words;
+          const [program, ...args] = command;
           if (program === undefined) await hold(client, lock, format, signal);
-          const exitCode = program === undefined ? 0 : await runUnder(lock, [program, ...args], dialect);
+          const exitCode = program === undefined ? 0 : await runUnderLock(lock, [program, ...args], dialect);
           if (lock.lost.aborted) throw new CommandError(messageOf(lock.lost.reason));
           return exitCode;
         }),
@@ -60,8 +60,8 @@ export function printKeys(result: RangeResult, format: OutputFormat): void {
   process.stdout.write(renderRange(resultEscaper({ hex: false }, format)(result), format));
 }
 
-/** Sets etcdctl's variables for the command. The fencing token is additional: the command can pass it on to protect other systems. */
-function runUnder(
+/** Runs a command while the lock is held, with etcdctl's variables. It also gets a fencing token, which it can pass on to protect other systems. */
+function runUnderLock(
   lock: HeldLock,
   command: readonly [string, ...string[]],
   dialect: Dialect,

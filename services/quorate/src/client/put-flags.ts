@@ -10,7 +10,11 @@ export interface PutFlags {
   readonly ignoreLease?: boolean;
 }
 
-/** @throws {CommandError} The flags contradict each other or the value. */
+/**
+ * Converts the flags of `put` to the client's options.
+ *
+ * @throws {CommandError} The flags contradict each other or the value.
+ */
 export function putOptions(flags: PutFlags, value: Uint8Array | undefined): PutOptions {
   const { prevKv: previous = false, ignoreValue = false, ignoreLease = false } = flags;
   if (ignoreValue && value !== undefined)
@@ -21,7 +25,7 @@ export function putOptions(flags: PutFlags, value: Uint8Array | undefined): PutO
   return { ...(lease !== 0n && { lease }), previous, ignoreValue, ignoreLease };
 }
 
-/** Whether a put keeps the lease of its key, because no flag says what becomes of it. etcdctl makes the key permanent. */
+/** Returns true if a put keeps its key's lease because no flag says otherwise. etcdctl detaches the lease instead, which makes the key permanent. */
 export function keepsLeaseByDefault(
   { lease, ignoreValue, ignoreLease }: PutFlags,
   dialect: Dialect,

@@ -56,34 +56,48 @@ const SORT_TARGETS: Readonly<Record<string, SortTarget>> = {
   VERSION: "version",
 };
 
-/** @param end The argument after the key. @throws {CommandError} It and the flags contradict each other, or the key is empty. */
+/**
+ * Returns the key range that a key and the range flags select.
+ *
+ * @param end The argument after the key.
+ * @throws {CommandError} `end` and the flags contradict each other, or the key is empty.
+ */
 export function keyRange(key: Bytes, flags: KeyFlags, end?: Bytes): KeyRange {
   if (end !== undefined && flags.rangeEnd !== undefined)
     throw usageError("The end of the range is given twice.");
   const rangeEnd = end ?? flags.rangeEnd;
-  const ways = [flags.prefix === true, flags.fromKey === true, rangeEnd !== undefined].filter(Boolean);
-  if (ways.length > 1) throw usageError("--prefix, --from-key and --range-end exclude one another.");
-  if (flags.exact === true && ways.length > 0) throw usageError("--exact means one key, and not a range.");
+  const rangeSelectors = [flags.prefix === true, flags.fromKey === true, rangeEnd !== undefined].filter(Boolean);
+  if (rangeSelectors.length > 1) throw usageError("--prefix, --from-key and --range-end exclude one another.");
+  if (flags.exact === true && rangeSelectors.length > 0) throw usageError("--exact means one key, and not a range.");
   if (flags.prefix === true) return key.length === 0 ? everyKey() : prefix(key);
   if (flags.fromKey === true) return key.length === 0 ? everyKey() : startingAt(key);
   if (key.length === 0) throw usageError("The key is empty. Use --prefix for all keys.", ToolExit.FAILED);
-  // An empty end is no end, as in etcdctl. To the cluster it would mean all keys from this one on.
+  // As in etcdctl, an empty end selects only the key. Sent to the cluster, it would mean all keys from this one on.
   return rangeEnd?.length ? between(key, rangeEnd) : exactly(key);
 }
 
-/** @throws {CommandError} The range is one key that looks like a prefix or a pattern, and `--exact` doesn't confirm it. */
+/**
+ * Guards against a forgotten `--prefix`.
+ *
+ * @throws {CommandError} The range is one key that looks like a prefix or a pattern, and `--exact` doesn't confirm it.
+ */
 export function refusePrefixAsKey({ start, end }: KeyRange, { exact }: KeyFlags): void {
   const key = wordOf(Buffer.from(start));
   if (end !== undefined || exact === true || !/[/*>]$/.test(key)) return;
-  const meant = key.replace(/[*>]$/, "");
+  const likelyPrefix = key.replace(/[*>]$/, "");
   const advice =
-    meant === ""
+    likelyPrefix === ""
       ? "There are no wildcards."
-      : `For all keys that begin with it, write --prefix ${shellWord(meant)}.`;
+      : `For all keys that begin with it, write --prefix ${shellWord(likelyPrefix)}.`;
   throw usageError(`${shellWord(key)} means one key. ${advice} For this one key, add --exact.`);
 }
 
-/** Returns the keys of `del`. @param end The argument after the key. @throws {CommandError} More keys would go than the words name. */
+/**
+ * Returns the key range that `del` deletes.
+ *
+ * @param end The argument after the key.
+ * @throws {CommandError} The arguments would delete more keys than they seem to name.
+ */
 export function deletedRange(
   key: Bytes | undefined,
   flags: DeleteFlags,
@@ -112,7 +126,11 @@ export function deletedRange(
   return range;
 }
 
-/** @throws {CommandError} A flag has an invalid value. */
+/**
+ * Converts the flags of `get` to the client's options.
+ *
+ * @throws {CommandError} A flag has an invalid value.
+ */
 export function rangeOptions(flags: GetFlags, dialect: Dialect = "quorate"): RangeOptions {
   if (flags.keysOnly === true && flags.countOnly === true) {
     throw usageError("--keys-only and --count-only exclude one another.");
@@ -124,7 +142,7 @@ export function rangeOptions(flags: GetFlags, dialect: Dialect = "quorate"): Ran
       ToolExit.UNSUPPORTED,
     );
   }
-  const order = orderOf(flags.order);
+  const order = parseSortOrder(flags.order);
   return {
     revision: unlessZero("--rev", flags.rev),
     // To etcdctl a limit of 0 means none.
@@ -141,19 +159,27 @@ export function rangeOptions(flags: GetFlags, dialect: Dialect = "quorate"): Ran
   };
 }
 
-/** Returns `undefined` for a flag that is missing or 0. @throws {CommandError} */
+/**
+ * Parses a numeric flag. Returns `undefined` if it is missing or 0.
+ *
+ * @throws {CommandError} It isn't a whole number of at least `min`.
+ */
 export function unlessZero(flag: string, text: string | undefined, min = 0): number | undefined {
   return text === undefined ? undefined : wholeNumber(flag, text, { min }) || undefined;
 }
 
-function orderOf(text: string | undefined): RangeOptions["order"] {
+function parseSortOrder(text: string | undefined): RangeOptions["order"] {
   if (!text) return undefined;
   if (text.toUpperCase() === "ASCEND") return "ascending";
   if (text.toUpperCase() === "DESCEND") return "descending";
   throw usageError(`--order "${text}" is neither ASCEND nor DESCEND.`, ToolExit.UNSUPPORTED);
 }
 
-/** @throws {CommandError} */
+/**
+ * Parses `--consistency`, and returns true for a serializable read.
+ *
+ * @throws {CommandError} It is neither l nor s.
+ */
 export function isSerializable(consistency = "l"): boolean {
   if (consistency !== "l" && consistency !== "s") {
     throw usageError(

@@ -7,7 +7,7 @@ import { CommandError } from "../terminal/command-error";
 import { exitCodeOf } from "../terminal/interruption";
 import { ProcessTree } from "./process-tree";
 
-const FORWARDED = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+const FORWARDED_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 const CHECK_EVERY_MS = 50;
 const BACKGROUND_SCAN_MS = 200;
 /** Time between SIGTERM and SIGKILL for the processes that an interrupted command leaves behind. The lock is held meanwhile. */
@@ -19,16 +19,15 @@ type Lock = Pick<HeldLock, "keyText" | "lost" | "remainingMs">;
 
 export interface RunOptions {
   readonly environment: Readonly<Record<string, string>>;
-  /** Whether to wait for the background processes of a command that has ended by itself. Daemons, which have left the session, never count. */
+  /** Whether to wait for the background processes of a command that has exited by itself. Daemons, which have left the session, are never waited for. */
   readonly awaitsBackground: boolean;
 }
 
 /**
- * Runs the command of `quorate lock` in this terminal, and returns when the lock may be released. Signals are passed on to all processes of
- * the command. If the lock is lost, or can't be renewed in time, they are ended.
+ * Runs the command of `quorate lock` in this terminal, and returns when the lock may be released. Signals are forwarded to all processes of the command. If the lock is lost, or can't be renewed in time, they are terminated.
  *
- * @returns The exit code, or 128 plus the number of the signal that ended the command.
- * @throws {CommandError} The command can't be started, or was ended because of the lock.
+ * @returns The exit code, or 128 plus the number of the signal that killed the command.
+ * @throws {CommandError} The command can't be started, or was terminated because of the lock.
  */
 export async function runCommand(
   [program, ...args]: readonly [string, ...string[]],
@@ -52,6 +51,7 @@ export async function runCommand(
   return child.exitCode ?? exitCodeOf(child.signalCode ?? "SIGKILL");
 }
 
+/** Supervises a command that runs under a lock: forwards signals to it, and terminates it before the lock can pass to another holder. */
 class RunningCommand implements Disposable {
   readonly #cleanUp = new DisposableStack();
   readonly #lostGraceMs: number;
@@ -60,7 +60,7 @@ class RunningCommand implements Disposable {
   #hasSentTerm = false;
   /** The monotonic time from which every process gets SIGKILL. */
   #killAt = Infinity;
-  /** Why the lock has ended the command. */
+  /** Why the command was terminated, if that was because of the lock. */
   #failure: string | undefined;
 
   constructor(
@@ -70,7 +70,7 @@ class RunningCommand implements Disposable {
   ) {
     // A lease is renewed with two thirds of its TTL left. Most of that time remains for a failover.
     this.#lostGraceMs = Math.min(LOST_GRACE_MS_MAX, lock.remainingMs / 6);
-    for (const signal of FORWARDED) this.#listen(signal, () => this.#forward(signal));
+    for (const signal of FORWARDED_SIGNALS) this.#listen(signal, () => this.#forward(signal));
     this.#listen("SIGCHLD", () => void tree.running(child.pid));
     this.#cleanUp.use(setInterval(() => this.#check(), CHECK_EVERY_MS));
   }
@@ -79,7 +79,7 @@ class RunningCommand implements Disposable {
    * Waits for the processes that outlive the command.
    *
    * @returns The signal that has interrupted this wait, unless one had come before.
-   * @throws {CommandError} The lock has ended the command.
+   * @throws {CommandError} The command was terminated because of the lock.
    */
   async untilOthersEnded(awaitsBackground: boolean): Promise<NodeJS.Signals | undefined> {
     const wasInterrupted = this.#signal !== undefined;
@@ -87,13 +87,13 @@ class RunningCommand implements Disposable {
     for (let emptyScans = 0, pauses = 0; emptyScans < 2;) {
       if (this.#signal !== undefined || this.child.signalCode !== null) this.#stop(LEFTOVER_GRACE_MS);
       const isStopping = this.#killAt < Infinity;
-      const left = this.tree
+      const remaining = this.tree
         .running(this.child.pid)
         .filter(({ session }) => isStopping || (awaitsBackground && session === this.tree.own?.session));
-      emptyScans = left.length === 0 ? emptyScans + 1 : 0;
-      if (left.length === 0) continue;
+      emptyScans = remaining.length === 0 ? emptyScans + 1 : 0;
+      if (remaining.length === 0) continue;
       if (pauses === 1 && !isStopping) {
-        const pids = left.map(({ pid }) => pid).join(", ");
+        const pids = remaining.map(({ pid }) => pid).join(", ");
         process.stderr.write(
           `The lock is held until the command's background processes have ended: ${pids}.\n`,
         );
@@ -116,7 +116,7 @@ class RunningCommand implements Disposable {
     this.#cleanUp.defer(() => void process.off(signal, listener));
   }
 
-  /** Sets no deadline: the command may clean up for long, or go on, as a shell does after Ctrl-C. It holds the lock meanwhile. */
+  /** Forwards a signal to the command. It sets no deadline: the command may take long to clean up, or keep running, as a shell does after Ctrl-C. The lock is held meanwhile. */
   #forward(signal: NodeJS.Signals): void {
     this.#signal = signal;
     this.tree.running(this.child.pid);
@@ -132,7 +132,7 @@ class RunningCommand implements Disposable {
       this.#failure ??= messageOf(lost.reason);
       this.#stop(this.#lostGraceMs);
     } else if (remainingMs < this.#lostGraceMs) {
-      // The next holder may start as soon as the lease has expired, so the command must have ended by then.
+      // The next holder may start as soon as the lease has expired, so the command must have exited by then.
       this.#failure ??= `Lost ${keyText}: its lease was not renewed in time`;
       this.#stop(remainingMs - 2 * CHECK_EVERY_MS);
     }
@@ -145,7 +145,7 @@ class RunningCommand implements Disposable {
     if (!this.#hasSentTerm) this.#send("SIGTERM");
   }
 
-  /** Parents get the signal first, so that a script doesn't go on to its next step when a child ends. */
+  /** Sends a signal to all processes of the command. Parents get it first, so that a script doesn't continue with its next step when a child exits. */
   #send(signal: NodeJS.Signals): void {
     this.#hasSentTerm ||= signal === "SIGTERM";
     const others = this.tree.running(this.child.pid).filter(({ pid }) => pid !== this.child.pid);
@@ -155,7 +155,7 @@ class RunningCommand implements Disposable {
       try {
         if (pid !== undefined) process.kill(pid, signal);
       } catch {
-        // It has just ended, or it belongs to another user. Then it is waited for.
+        // The process has just exited, or belongs to another user. In that case it is waited for.
       }
     }
   }

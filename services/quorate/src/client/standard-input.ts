@@ -6,14 +6,18 @@ import { trimmed } from "./txn-words";
 
 /** etcdctl's titles of the three blocks. */
 const TITLES = ["compares:", "success requests (get, put, del):", "failure requests (get, put, del):"];
-/** The most that `--max-request-bytes` of a member allows. */
+/** The largest value that a member's `--max-request-bytes` can allow. */
 const VALUE_BYTES_MAX = 16 * 2 ** 20;
-/** A transaction's text may spell a byte with four characters. */
+/** The maximum size of a transaction's text, which may escape a byte with four characters. */
 const TEXT_BYTES_MAX = 4 * VALUE_BYTES_MAX;
 /** About the memory that a line takes besides its text, in bytes. */
-const LINE_COST = 64;
+const LINE_OVERHEAD_BYTES = 64;
 
-/** @throws {CommandError} The input is empty. That is mostly an unset variable or a failed command, and would erase the value. */
+/**
+ * Reads the value of a put from standard input.
+ *
+ * @throws {CommandError} The input is empty. That usually comes from an unset variable or a failed command, and would erase the value.
+ */
 export async function readValue(): Promise<Uint8Array> {
   const value = await readSmallStream(process.stdin, VALUE_BYTES_MAX).catch(refuseInput);
   if (value.length > 0) return value;
@@ -40,7 +44,7 @@ export async function readTransaction(isInteractive: boolean): Promise<string> {
   let length = 0;
   printTitle();
   for await (const line of inputLines()) {
-    length += line.length + LINE_COST;
+    length += line.length + LINE_OVERHEAD_BYTES;
     if (length > TEXT_BYTES_MAX) refuseInput(new FileTooLargeError(TEXT_BYTES_MAX, "it"));
     lines.push(line);
     if (trimmed(line) !== "") continue;
@@ -51,7 +55,11 @@ export async function readTransaction(isInteractive: boolean): Promise<string> {
   return lines.join("\n");
 }
 
-/** Node's readline would replace bytes that aren't UTF-8, and has no limit. @throws {CommandError} A line is too long. */
+/**
+ * Yields the lines of standard input. Node's readline isn't used, because it replaces bytes that aren't UTF-8 and has no size limit.
+ *
+ * @throws {CommandError} A line is too long.
+ */
 export async function* inputLines(bytesMax: number = TEXT_BYTES_MAX): AsyncGenerator<string> {
   try {
     for await (const line of readSmallLines(process.stdin, bytesMax)) yield wordOf(line);

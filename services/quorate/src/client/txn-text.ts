@@ -30,7 +30,7 @@ export interface TransactionRules {
   readonly dialect: Dialect;
   /** Allows writes in the third block although the second is empty. */
   readonly elseOnly?: boolean;
-  /** Asked for each put that keeps the lease of its key by default. */
+  /** Called for each put that keeps the lease of its key by default. */
   readonly keepsLease?: KeepsLease;
 }
 
@@ -67,8 +67,8 @@ export function parseTransaction(
     if (line !== "") blocks.at(-1)!.push(line);
     else blocks.push([]);
   }
-  const [conditions = [], then = [], otherwise = [], ...rest] = blocks;
-  const surplus = rest.flat()[0];
+  const [conditions = [], then = [], otherwise = [], ...extraBlocks] = blocks;
+  const surplus = extraBlocks.flat()[0];
   if (surplus !== undefined) {
     throw usageError(
       `txn: "${surplus}" comes after the third block. An empty line ends a block.`,
@@ -100,7 +100,7 @@ function parseLines<T>(lines: readonly string[], parse: (line: string) => T): T[
   });
 }
 
-/** A value doesn't begin like an operator, so that `>=` isn't read as `>`. */
+/** Matches a condition such as `mod("key") = "0"`. The value may not begin like an operator, so that `>=` isn't read as `>`. */
 const CONDITION =
   /^(\w+)\s*\(\s*("[^"\\]*(?:\\.[^"\\]*)*"|'[^']*'|`[^`]*`|[^"()\s]+)\s*\)\s*(=|!=|<|>)\s*([^\s=<>].*)$/s;
 
@@ -131,7 +131,7 @@ function parseCondition(line: string): Condition {
   }
 }
 
-/** etcdctl takes Go's backquotes in conditions, but not in operations. */
+/** Unquotes the key or value of a condition. etcdctl accepts Go's backquotes in conditions, but not in operations. */
 function operand(text: string): string {
   return /^`([^`]*)`$/.exec(text)?.[1] ?? unquoted(text);
 }
@@ -158,22 +158,22 @@ const OPERATION_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
   ["del", ["prefix", "from-key", "prev-kv", "range"]],
 ]);
 /** The flags that etcdctl lacks. */
-const OWN_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
+const QUORATE_ONLY_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
   ["get", ["exact"]],
   ["del", ["exact", "all"]],
 ]);
 
 function parseOperation(line: string, { dialect, keepsLease }: TransactionRules): Operation {
-  const [verb = "", ...rest] = words(line);
-  const shared = OPERATION_FLAGS.get(verb);
-  if (shared === undefined) throw usageError("It does not begin with put, get or del.");
-  const allowed = [...shared, ...((dialect === "quorate" && OWN_FLAGS.get(verb)) || [])];
-  const { flags, positional, dashed } = split(rest, allowed);
+  const [verb = "", ...args] = words(line);
+  const etcdctlFlags = OPERATION_FLAGS.get(verb);
+  if (etcdctlFlags === undefined) throw usageError("It does not begin with put, get or del.");
+  const allowed = [...etcdctlFlags, ...((dialect === "quorate" && QUORATE_ONLY_FLAGS.get(verb)) || [])];
+  const { flags, positional, dashed: flagLikeArg } = splitArgs(args, allowed);
   const [key, second, ...surplus] = positional.map(wordBytes);
   if (surplus.length > 0) throw usageError("It has too many words. Put text with spaces in quotes.");
   // A misspelt flag must not become the start of a range.
-  if (verb !== "put" && second !== undefined && dashed !== undefined)
-    throw usageError(`${dashed} is not a flag. If it is a key, write -- before it.`);
+  if (verb !== "put" && second !== undefined && flagLikeArg !== undefined)
+    throw usageError(`${flagLikeArg} is not a flag. If it is a key, write -- before it.`);
   if (verb === "del")
     return operation.deleteRange(deletedRange(key, flags, second, dialect), {
       previous: flags.prevKv ?? false,
@@ -181,10 +181,10 @@ function parseOperation(line: string, { dialect, keepsLease }: TransactionRules)
   if (key === undefined) throw usageError("It names no key.");
   if (verb === "put") {
     if (second === undefined && flags.ignoreValue !== true) throw usageError("It names no value.");
-    const isKept = keepsLeaseByDefault(flags, dialect) && keepsLease?.(key) === true;
+    const keepsCurrentLease = keepsLeaseByDefault(flags, dialect) && keepsLease?.(key) === true;
     return operation.put(key, second ?? "", {
       ...putOptions(flags, second),
-      ...(isKept && { ignoreLease: true }),
+      ...(keepsCurrentLease && { ignoreLease: true }),
     });
   }
   const range = keyRange(key, flags, second);
@@ -192,31 +192,31 @@ function parseOperation(line: string, { dialect, keepsLease }: TransactionRules)
   return operation.range(range, rangeOptions(flags, dialect));
 }
 
-interface SplitWords {
+interface SplitArgs {
   readonly flags: PutFlags & GetFlags & DeleteFlags;
   readonly positional: readonly string[];
-  /** The first positional word before `--` that begins with a dash. */
+  /** The first positional argument before `--` that begins with a dash. */
   readonly dashed: string | undefined;
 }
 
-function split(given: readonly string[], allowed: readonly string[]): SplitWords {
+function splitArgs(args: readonly string[], allowed: readonly string[]): SplitArgs {
   const flags: Record<string, string | boolean> = {};
   const positional: string[] = [];
-  let at = 0;
-  for (; at < given.length && given[at] !== "--"; at += 1) {
-    const [, name, value] = /^--([a-z][a-z-]*)(?:=(.*))?$/s.exec(given[at]!) ?? [];
+  let index = 0;
+  for (; index < args.length && args[index] !== "--"; index += 1) {
+    const [, name, value] = /^--([a-z][a-z-]*)(?:=(.*))?$/s.exec(args[index]!) ?? [];
     if (name === undefined) {
-      positional.push(given[at]!);
+      positional.push(args[index]!);
       continue;
     }
     if (!allowed.includes(name)) throw usageError(`--${name} is not one of --${allowed.join(", --")}.`);
     const takesNext = value === undefined && VALUE_FLAGS.has(name);
-    if (takesNext) at += 1;
+    if (takesNext) index += 1;
     const field = name.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase());
-    flags[field] = flagValue(name, takesNext ? (given[at] ?? "") : value);
+    flags[field] = flagValue(name, takesNext ? (args[index] ?? "") : value);
   }
-  const dashed = positional.find((word) => /^-./s.test(word));
-  return { flags, positional: [...positional, ...given.slice(at + 1)], dashed };
+  const flagLikeArg = positional.find((arg) => /^-./s.test(arg));
+  return { flags, positional: [...positional, ...args.slice(index + 1)], dashed: flagLikeArg };
 }
 
 function flagValue(name: string, text = "true"): string | boolean {

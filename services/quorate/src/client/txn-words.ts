@@ -36,15 +36,19 @@ export function words(line: string): string[] {
   return (line.match(WORD) ?? []).map(unquoted);
 }
 
-/** Reads a word. Double quotes allow Go's escapes, and single quotes none. @throws {CommandError} As {@link words}. */
-export function unquoted(word: string): string {
-  if (!/^["']/.test(word)) return word;
-  if (!QUOTED.test(word)) throw usageError(`The quote of ${word} is not closed at its end.`);
-  const inner = word.slice(1, -1);
-  return word.startsWith("'") ? inner : inner.replace(ESCAPE, unescaped);
+/**
+ * Removes the quotes of an argument. Double quotes allow Go's escapes, and single quotes none.
+ *
+ * @throws {CommandError} A quote is not closed, or an escape is unknown.
+ */
+export function unquoted(arg: string): string {
+  if (!/^["']/.test(arg)) return arg;
+  if (!QUOTED.test(arg)) throw usageError(`The quote of ${arg} is not closed at its end.`);
+  const inner = arg.slice(1, -1);
+  return arg.startsWith("'") ? inner : inner.replace(ESCAPE, decodeEscape);
 }
 
-function unescaped(escape: string, ...[hex, octal, short, long]: (string | undefined)[]): string {
+function decodeEscape(escape: string, ...[hex, octal, short, long]: (string | undefined)[]): string {
   if (hex !== undefined) return wordOfByte(parseInt(hex, 16));
   if (octal !== undefined) return wordOfByte(parseInt(octal, 8));
   const code = parseInt(short ?? long ?? "", 16);

@@ -12,26 +12,30 @@ import {
 import type { DifferenceFlags } from "../output/differences";
 
 export interface VersionView extends KeyVersion {
-  /** With the version before, if both are puts. */
+  /** The comparison with the previous version, if both are puts. */
   readonly comparison?: Comparison | undefined;
   readonly writer?: string | undefined;
-  /** What people get in place of the value's bytes. */
+  /** The readable lines that are shown instead of the value's bytes. */
   readonly lines?: readonly string[] | undefined;
   /** True if the value has a Secret's data. `keyValue` then lacks it. */
   readonly isHidden?: boolean;
 }
 
 export interface ViewOptions extends DifferenceFlags {
-  /** Whole values in place of differences. */
+  /** Shows full values instead of differences. */
   readonly full?: boolean;
-  /** False if a script may read the values. They are then replaced only if they are Kubernetes'. */
+  /** False if a script may read the output. Then only Kubernetes objects are reformatted. */
   readonly isForPeople: boolean;
 }
 
-/** @param versions Newest first. */
+/**
+ * Returns how each version is shown.
+ *
+ * @param versions Newest first.
+ */
 export function versionViews(versions: readonly KeyVersion[], options: ViewOptions): VersionView[] {
-  return versions.map((version, at) => {
-    const older = versions[at + 1];
+  return versions.map((version, index) => {
+    const older = versions[index + 1];
     return version.type === "put"
       ? putView(version, older?.type === "put" ? older : undefined, options)
       : version;
@@ -56,13 +60,13 @@ function putView(version: KeyVersion, older: KeyVersion | undefined, options: Vi
     comparison?.differences.some(({ path, lines }) => path !== "" || lines !== undefined) === true;
   const showsDifferences =
     options.full !== true && (isKubernetes ? object.text !== "" : isDocument && options.isForPeople);
-  const whole = isKubernetes ? (object.text.trimEnd() || `(${object.title})`).split("\n") : undefined;
+  const fullLines = isKubernetes ? (object.text.trimEnd() || `(${object.title})`).split("\n") : undefined;
   return {
     ...version,
     keyValue: isHidden ? withoutValue(keyValue) : keyValue,
     comparison,
     writer: isKubernetes ? (comparison ?? creation)?.writer : undefined,
-    lines: showsDifferences && comparison !== undefined ? comparisonLines(comparison) : whole,
+    lines: showsDifferences && comparison !== undefined ? comparisonLines(comparison) : fullLines,
     isHidden,
   };
 }

@@ -49,14 +49,14 @@ export function watchCommand(): Command {
 
 export async function printEvents(range: KeyRange, flags: WatchFlags): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
-  const shown = resultEscaper(flags, format);
+  const escapeResult = resultEscaper(flags, format);
   const fromRevision = unlessZero("--rev", flags.rev?.trim() || undefined);
   const options = { fromRevision, previous: flags.prevKv ?? false, onInterrupted: warnOfInterruption };
   await withClient({ ...flags, isOverviewOptional: true, followsQuorum: true }, async (client) => {
     await requireReachable(client);
     try {
       for await (const event of client.watch(range, options)) {
-        process.stdout.write(renderEvent(shown(event), format));
+        process.stdout.write(renderEvent(escapeResult(event), format));
       }
     } catch (error) {
       if (error instanceof WatchCompactedError) throw new CommandError(error.message);

@@ -14,17 +14,17 @@ import { brokerCountAdvice, voterCountAdvice, type Advice } from "@quorate/optio
 import { independentBrokers } from "@quorate/transport-nats";
 import type { ReachedCluster } from "./connection";
 
-const BROKER_ANSWER_MS = 1000;
-/** A gateway first waits for the members that don't answer. */
-const OVERVIEW_MS = 3000;
-/** Short, so that a member which is down doesn't slow `status`. The versions of the others are then not compared. */
-const VERSIONS_MS = 500;
+const BROKER_TIMEOUT_MS = 1000;
+/** The timeout of an overview request. It is long, because a gateway first waits for unresponsive members. */
+const OVERVIEW_TIMEOUT_MS = 3000;
+/** The timeout of the overview that `status` uses to compare versions. It is short, so that a member which is down doesn't slow `status`. The versions are then not compared. */
+const VERSION_CHECK_TIMEOUT_MS = 500;
 const WITHOUT_LEADER =
   "Without a leader, this member answers only `get --consistency s`, and that only to clients that need no password.";
 
-/** Returns why a member sees no leader, as far as the cluster tells. etcd has no overview. */
+/** Returns why a member sees no leader, as far as the overview shows. etcd has no overview. */
 export async function leaderlessAdvice(client: Pick<QuorateClient, "inspection">): Promise<Advice> {
-  const overview = await client.inspection.overview({ timeoutMs: OVERVIEW_MS }).catch(() => undefined);
+  const overview = await client.inspection.overview({ timeoutMs: OVERVIEW_TIMEOUT_MS }).catch(() => undefined);
   if (overview !== undefined && situationOf(overview).hasLeader)
     return cutOffProblem(overview.members.filter(({ role }) => role === "leader"));
   const { text, remedy } =
@@ -37,18 +37,18 @@ export async function leaderlessAdvice(client: Pick<QuorateClient, "inspection">
 export async function statusRemarks(
   client: Pick<QuorateClient, "members" | "inspection">,
   status: Pick<MemberStatus, "leaderId" | "witness">,
-  reached: ReachedCluster,
+  connection: ReachedCluster,
 ): Promise<{ readonly advice: Advice[]; readonly sites: SiteOverview[] }> {
   if (status.leaderId === 0n) return { advice: [await leaderlessAdvice(client)], sites: [] };
   const [members, overview] = await Promise.all([
     client.members(),
-    client.inspection.overview({ timeoutMs: VERSIONS_MS }).catch(() => undefined),
+    client.inspection.overview({ timeoutMs: VERSION_CHECK_TIMEOUT_MS }).catch(() => undefined),
   ]);
   const versions = overview && versionProblem(overview.members);
   const witness = overview && witnessProblem(overview.members);
   const advice = [
-    ...(await clusterAdvice(members, reached, status)),
-    ...[versions, witness].filter((one) => one !== undefined),
+    ...(await clusterAdvice(members, connection, status)),
+    ...[versions, witness].filter((problem) => problem !== undefined),
   ];
   return { advice, sites: sitesOf(overview?.members ?? []) };
 }
@@ -63,7 +63,7 @@ export async function clusterAdvice(
   { witness }: Pick<MemberStatus, "witness"> = {},
 ): Promise<Advice[]> {
   const voters = members.filter(({ isLearner }) => !isLearner).length;
-  const brokers = isDevelopment ? undefined : await independentBrokers(servers, BROKER_ANSWER_MS, tls);
+  const brokers = isDevelopment ? undefined : await independentBrokers(servers, BROKER_TIMEOUT_MS, tls);
   return [
     voterCountAdvice(voters, witness !== undefined),
     brokers === undefined ? undefined : brokerCountAdvice(voters, brokers),

@@ -20,8 +20,8 @@ export function clusterCommand(name: string): Command {
 }
 
 /** Adds the flags of a command that reaches the cluster through a broker. */
-export function brokerOptions(of: Command): Command {
-  return of
+export function brokerOptions(command: Command): Command {
+  return command
     .option("--nats-url <url>", "addresses of the cluster's brokers, with commas (env QUORATE_NATS_URL)")
     .option("--cluster <name>", "name of the cluster (env QUORATE_CLUSTER)")
     .option(
@@ -55,26 +55,31 @@ export function exactOption(): Option {
 }
 
 /** Adds the flags that select a range of keys. */
-export function keyOptions(of: Command): Command {
-  return rangeSwitches(of).option("--range-end <key>", "up to, but without, this key", wordBytes);
+export function keyOptions(command: Command): Command {
+  return rangeSwitches(command).option("--range-end <key>", "up to, but without, this key", wordBytes);
 }
 
-/** Adds a key and the end of its range as arguments, and the flags that stand in place of the end. */
-export function rangeArguments(of: Command, withFlags = rangeSwitches): Command {
-  return withFlags(of.argument("<key>", "", wordBytes).argument("[range-end]", "", wordBytes));
+/** Adds the arguments `<key>` and `[range-end]`, and the flags that can replace the range end. */
+export function rangeArguments(command: Command, withFlags = rangeSwitches): Command {
+  return withFlags(command.argument("<key>", "", wordBytes).argument("[range-end]", "", wordBytes));
 }
 
-function rangeSwitches(of: Command): Command {
-  return of
+function rangeSwitches(command: Command): Command {
+  return command
     .option("--prefix", "all keys that begin with <key>")
     .option("--from-key", "<key> and all keys after it");
 }
 
-/** @throws {CommandError} */
-export function leaseIdOf(what: string, text: string): bigint {
+/**
+ * Parses a lease id.
+ *
+ * @param label The name of the argument, for the error message.
+ * @throws {CommandError} It isn't hexadecimal.
+ */
+export function leaseIdOf(label: string, text: string): bigint {
   try {
     return BigInt.asIntN(64, parseHexId(text));
   } catch {
-    throw usageError(`${what} "${text}" is not a lease id in hexadecimal.`);
+    throw usageError(`${label} "${text}" is not a lease id in hexadecimal.`);
   }
 }

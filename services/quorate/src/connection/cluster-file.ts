@@ -6,7 +6,7 @@ import * as z from "zod";
 /** Default data directory of a development cluster. */
 export const DATA_DIR_DEFAULT = ".quorate/dev";
 
-/** The cluster of `quorate dev`, and of commands that are not told any. */
+/** The name of the cluster of `quorate dev`, which commands also use if no cluster is named. */
 export const CLUSTER_DEFAULT = "dev";
 
 const SERVICES = ["nats-server", "raft-node", "watch-fanout", "kv-gateway", "backup-agent"] as const;

@@ -1,5 +1,5 @@
 /**
- * Decides which cluster a command means, and how it logs in. The first of these that is there wins:
+ * Decides which cluster a command connects to, and how it logs in. The first of these that is present wins:
  *
  * 1. `--endpoints`
  * 2. the flags for a broker, or `--data-dir`
@@ -9,7 +9,7 @@
  * 6. the member that `quorate init` has set up on this machine
  * 7. a stopped development cluster, and then any broker on this machine
  *
- * Some commands need a broker. They pass over client addresses that come from a variable.
+ * Some commands need a broker. They ignore client addresses that come from a variable.
  */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
@@ -22,44 +22,47 @@ import { DATA_DIR_DEFAULT, readClusterFile, serviceCredentialsPath, type Cluster
 import { adminDirectory, readableMember, type AdminDirectory, type InstalledMember } from "./installation";
 import { clusterAt, isListening, localCluster, type FoundCluster } from "./local-cluster";
 
-const TIMEOUT_SECONDS = 5;
+const DEFAULT_TIMEOUT_SECONDS = 5;
 
 /**
- * Returns the flags for a client address, completed by etcdctl's variables, or `undefined` if the cluster is reached through a broker.
- * `ETCDCTL_ENDPOINTS` comes late, because people set it for a whole session, often to a cluster that matters more.
+ * Returns the flags for a client address, completed by etcdctl's variables, or `undefined` if the cluster is reached through a broker. `ETCDCTL_ENDPOINTS` has low precedence, because people set it for a whole shell session, often to a more important cluster.
  *
- * @throws {CommandError} A flag that needs `--endpoints` stands without it.
+ * @throws {CommandError} A flag that needs `--endpoints` is given without it.
  */
 export function endpointFlagsOf(
-  given: ConnectionFlags,
+  givenFlags: ConnectionFlags,
   env: NodeJS.ProcessEnv,
   isDevelopmentRunning = runsDevelopmentCluster,
 ): (ConnectionFlags & { readonly endpoints: string }) | undefined {
-  const flags = { ...given, ...withEtcdctlVariables(given, env) };
+  const flags = { ...givenFlags, ...withEtcdctlVariables(givenFlags, env) };
   const { endpoints } = flags;
-  const namesBroker = [...BROKER_FLAGS, "dataDir" as const].some((flag) => given[flag] !== undefined);
-  const isChosen =
-    given.endpoints !== undefined ||
-    !(namesBroker || Object.keys(brokerFlagsOf(env)).length > 0 || isDevelopmentRunning());
-  if (endpoints !== undefined && isChosen) return { ...flags, endpoints };
-  const lonely = (["cacert", "cert", "key", "insecureSkipTlsVerify"] as const).find(
-    (flag) => given[flag] !== undefined,
+  const namesBroker = [...BROKER_FLAGS, "dataDir" as const].some((flag) => givenFlags[flag] !== undefined);
+  const usesEndpoints =
+    givenFlags.endpoints !== undefined ||
+    !(namesBroker || Object.keys(brokerFlagsFromEnv(env)).length > 0 || isDevelopmentRunning());
+  if (endpoints !== undefined && usesEndpoints) return { ...flags, endpoints };
+  const strayTlsFlag = (["cacert", "cert", "key", "insecureSkipTlsVerify"] as const).find(
+    (flag) => givenFlags[flag] !== undefined,
   );
-  if (lonely === undefined) return undefined;
-  throw usageError(`${flagOf(lonely)} is for a client address. Give --endpoints, too.`);
+  if (strayTlsFlag === undefined) return undefined;
+  throw usageError(`${flagOf(strayTlsFlag)} is for a client address. Give --endpoints, too.`);
 }
 
-/** Returns what `quorate init` has set up for the cluster that the flags mean. @throws {CommandError} `admin/` is gone or corrupt. */
+/**
+ * Returns what `quorate init` has set up for the cluster that the flags select.
+ *
+ * @throws {CommandError} `admin/` is missing or corrupt.
+ */
 export function installationOf(
-  given: ConnectionFlags,
+  flags: ConnectionFlags,
   env = process.env,
 ): AdminDirectory | InstalledMember | undefined {
-  if (given.endpoints !== undefined) return adminDirectory(env, given.endpoints);
-  if (given.dataDir !== undefined) {
+  if (flags.endpoints !== undefined) return adminDirectory(env, flags.endpoints);
+  if (flags.dataDir !== undefined) {
     const member = readableMember();
-    return member?.dataDir === resolve(given.dataDir) ? member : undefined;
+    return member?.dataDir === resolve(flags.dataDir) ? member : undefined;
   }
-  const { natsUrl, cluster } = { ...brokerFlagsOf(env), ...given };
+  const { natsUrl, cluster } = { ...brokerFlagsFromEnv(env), ...flags };
   const development = runsDevelopmentCluster() ? readClusterFile(resolve(DATA_DIR_DEFAULT)) : undefined;
   if (
     natsUrl !== undefined ||
@@ -67,47 +70,46 @@ export function installationOf(
   )
     return undefined;
   return [adminDirectory(env), readableMember()].find(
-    (one) => one && one.cluster === (cluster ?? one.cluster),
+    (installation) => installation && installation.cluster === (cluster ?? installation.cluster),
   );
 }
 
 /**
- * Returns the address of the cluster's brokers. With `--data-dir`, variables don't count.
+ * Returns the address of the cluster's brokers. With `--data-dir`, environment variables are ignored.
  *
  * @param user Whose secret is taken from a member's data directory.
  * @throws {CommandError} `--data-dir` has no development cluster, `--timeout` is invalid, or `--endpoints` is given.
  */
 export async function clusterAddressOf(
-  given: ConnectionFlags,
+  givenFlags: ConnectionFlags,
   user: MemberUser = "admin",
 ): Promise<ClusterAddress> {
-  const installation = given.dataDir === undefined ? installationOf(given) : undefined;
-  if (given.endpoints !== undefined && installation === undefined)
+  const installation = givenFlags.dataDir === undefined ? installationOf(givenFlags) : undefined;
+  if (givenFlags.endpoints !== undefined && installation === undefined)
     throw usageError(
       "This command reaches the cluster only through a broker. Give --nats-url in place of --endpoints.",
     );
-  const variables = given.endpoints === undefined ? process.env : {};
-  const flags = { ...(await loginAt(installation, user)), ...brokerLoginOf(given, variables, user) };
+  const variables = givenFlags.endpoints === undefined ? process.env : {};
+  const flags = { ...(await installationLogin(installation, user)), ...withBrokerLogin(givenFlags, variables, user) };
   const timeoutMs = timeoutOf(flags);
   const dataDir = resolve(flags.dataDir ?? DATA_DIR_DEFAULT);
-  const last = readClusterFile(dataDir);
-  const running = flags.cluster === undefined || flags.cluster === last?.cluster ? last : undefined;
-  if (flags.dataDir !== undefined && running === undefined && flags.natsUrl === undefined) {
+  const clusterFile = readClusterFile(dataDir);
+  const devCluster = flags.cluster === undefined || flags.cluster === clusterFile?.cluster ? clusterFile : undefined;
+  if (flags.dataDir !== undefined && devCluster === undefined && flags.natsUrl === undefined) {
     throw new CommandError(
       `No development cluster has run in ${dataDir}. Give another --data-dir, or --nats-url.`,
     );
   }
-  const found = await foundCluster(flags, running);
-  const isDevelopment = flags.natsUrl === undefined && running !== undefined;
-  const brokerCredentials =
-    flags.brokerCredentials !== undefined
-      ? undefined
-      : ((found.servers === running?.natsUrl ? developmentCredentials(dataDir, user) : undefined) ??
-        (isDevelopment
-          ? undefined
-          : localCredentials({ natsUrl: found.servers, cluster: found.cluster }, user)));
+  const discovered = await discoverCluster(flags, devCluster);
+  const isDevelopment = flags.natsUrl === undefined && devCluster !== undefined;
+  const discoverCredentials = (): string | undefined => {
+    const ofDevCluster = discovered.servers === devCluster?.natsUrl ? developmentCredentials(dataDir, user) : undefined;
+    if (ofDevCluster !== undefined || isDevelopment) return ofDevCluster;
+    return localCredentials({ natsUrl: discovered.servers, cluster: discovered.cluster }, user);
+  };
+  const brokerCredentials = flags.brokerCredentials === undefined ? discoverCredentials() : undefined;
   return {
-    ...found,
+    ...discovered,
     timeoutMs,
     isDevelopment,
     flags: { ...flags, ...(brokerCredentials !== undefined && { brokerCredentials }) },
@@ -116,17 +118,17 @@ export async function clusterAddressOf(
 }
 
 /** Returns true if the user has chosen a cluster's brokers in some way. Otherwise a command would try any broker on this machine. */
-export function choosesCluster(given: ConnectionFlags): boolean {
-  const { natsUrl, dataDir } = { ...brokerFlagsOf(process.env), ...given };
-  return (natsUrl ?? dataDir ?? installationOf(given)) !== undefined || runsDevelopmentCluster();
+export function choosesCluster(flags: ConnectionFlags): boolean {
+  const { natsUrl, dataDir } = { ...brokerFlagsFromEnv(process.env), ...flags };
+  return (natsUrl ?? dataDir ?? installationOf(flags)) !== undefined || runsDevelopmentCluster();
 }
 
 function runsDevelopmentCluster(): boolean {
   return readClusterFile(resolve(DATA_DIR_DEFAULT))?.supervisor !== undefined;
 }
 
-/** While the installed member is stopped, another cluster may run on its machine. */
-async function loginAt(
+/** Returns the broker login of an installation. That of an installed member is used only while its broker listens, because another cluster may run on the machine while it is stopped. */
+async function installationLogin(
   installation: AdminDirectory | InstalledMember | undefined,
   user: MemberUser,
 ): Promise<ConnectionFlags | undefined> {
@@ -135,24 +137,24 @@ async function loginAt(
   return login && (await isListening(login.natsUrl)) ? login : undefined;
 }
 
-/** The broker of a development cluster wants a secret only for reading the state of members. */
+/** Returns the secret for a development cluster's broker, which requires one only for reading the state of members. */
 function developmentCredentials(dataDir: string, user: MemberUser): string | undefined {
   const path = serviceCredentialsPath(dataDir);
   return user === "backup" && existsSync(path) ? path : undefined;
 }
 
-async function foundCluster(flags: ConnectionFlags, running: ClusterFile | undefined): Promise<FoundCluster> {
-  const { natsUrl: servers = running?.natsUrl, cluster = running?.cluster } = flags;
+async function discoverCluster(flags: ConnectionFlags, devCluster: ClusterFile | undefined): Promise<FoundCluster> {
+  const { natsUrl: servers = devCluster?.natsUrl, cluster = devCluster?.cluster } = flags;
   if (servers === undefined) return await localCluster(cluster, flags);
   return { servers, cluster: cluster ?? (await clusterAt(servers, flags)) };
 }
 
-/** Completes the flags by the login that a member's directory holds, or without `--data-dir` by the variables. */
-function brokerLoginOf(given: ConnectionFlags, env: NodeJS.ProcessEnv, user: MemberUser): ConnectionFlags {
-  const { dataDir, ...others } = given;
-  if (dataDir === undefined) return { ...brokerFlagsOf(env), ...given };
+/** Completes the flags with the login in a member's data directory or, without `--data-dir`, with the environment variables. */
+function withBrokerLogin(flags: ConnectionFlags, env: NodeJS.ProcessEnv, user: MemberUser): ConnectionFlags {
+  const { dataDir, ...others } = flags;
+  if (dataDir === undefined) return { ...brokerFlagsFromEnv(env), ...flags };
   const member = memberLogin(resolve(dataDir), user);
-  return member === undefined ? given : { ...member, ...others };
+  return member === undefined ? flags : { ...member, ...others };
 }
 
 const BROKER_VARIABLES = {
@@ -166,7 +168,7 @@ const BROKER_VARIABLES = {
 const BROKER_FLAGS = Object.keys(BROKER_VARIABLES) as (keyof typeof BROKER_VARIABLES)[];
 
 /** Reads the variables for the connection to a broker. The services use the same ones. */
-function brokerFlagsOf(env: NodeJS.ProcessEnv): ConnectionFlags {
+function brokerFlagsFromEnv(env: NodeJS.ProcessEnv): ConnectionFlags {
   return Object.fromEntries(
     Object.entries(BROKER_VARIABLES).flatMap(([flag, variable]) =>
       env[variable] ? [[flag, env[variable]]] : [],
@@ -174,11 +176,15 @@ function brokerFlagsOf(env: NodeJS.ProcessEnv): ConnectionFlags {
   );
 }
 
-/** Returns the longest wait for a response, in milliseconds. @throws {CommandError} */
+/**
+ * Returns the request timeout in milliseconds.
+ *
+ * @throws {CommandError} The flag is invalid.
+ */
 export function timeoutOf({ timeout, commandTimeout }: ConnectionFlags): number {
   if (timeout === undefined && commandTimeout !== undefined)
     return durationMsOf("--command-timeout", commandTimeout);
-  const seconds = timeout === undefined ? TIMEOUT_SECONDS : Number(timeout.replace(/s$/, ""));
+  const seconds = timeout === undefined ? DEFAULT_TIMEOUT_SECONDS : Number(timeout.replace(/s$/, ""));
   if (!(seconds > 0)) throw usageError(`--timeout "${timeout ?? ""}" is not a number of seconds.`);
   return seconds * 1000;
 }

@@ -8,9 +8,9 @@ import type { ClusterAddress } from "./cluster-address";
 const LISTEN_MS = 500;
 
 /**
- * Connects to the broker, and returns the names of the clusters whose gateways answer through it, sorted.
+ * Connects to the broker, and returns the sorted names of the clusters whose gateways respond through it.
  *
- * @param expected Stops listening as soon as this one has answered.
+ * @param expected Stops listening as soon as this cluster has responded.
  */
 export async function clustersHeard(
   { servers, cluster, flags }: Pick<ClusterAddress, "servers" | "cluster" | "flags">,

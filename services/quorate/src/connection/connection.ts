@@ -9,37 +9,38 @@ import { credentialsOf } from "./credentials";
 import { DeniedRequest } from "./denied-request";
 import { brokerError } from "./unreachable-broker";
 
+/** How a command is connected to its cluster. */
 export interface ReachedCluster {
   /** The brokers' addresses. None if the cluster was reached at a client address. */
   readonly servers: readonly string[];
   readonly tls?: BrokerTlsSettings;
   /** Whether it is the cluster of `quorate dev`. */
   readonly isDevelopment: boolean;
-  /** The cluster's name. Client addresses don't tell it. */
+  /** The cluster's name. It is unknown when connected to a client address. */
   readonly cluster?: string;
-  /** Only at a client address. */
+  /** The gRPC transport. Set only when connected to a client address. */
   readonly transport?: EndpointTransport;
 }
 
 /**
- * Connects to the cluster that the flags choose, and runs `work` with the client.
+ * Connects to the cluster that the flags choose, and runs `action` with the client.
  *
  * @throws {CommandError} The cluster can't be reached.
- * @throws As `work` does.
+ * @throws The errors of `action`.
  */
 export async function withClient<T>(
-  given: ConnectionFlags,
-  work: (client: QuorateClient, reached: ReachedCluster) => Promise<T>,
+  flags: ConnectionFlags,
+  action: (client: QuorateClient, connection: ReachedCluster) => Promise<T>,
 ): Promise<T> {
-  const endpoints = endpointFlagsOf(given, process.env);
-  if (endpoints !== undefined) return await withEndpoints(endpoints, work);
-  const credentials = await loginOf(given);
-  const address = await clusterAddressOf(given);
+  const endpoints = endpointFlagsOf(flags, process.env);
+  if (endpoints !== undefined) return await withEndpoints(endpoints, action);
+  const credentials = await loginOf(flags);
+  const address = await clusterAddressOf(flags);
   const { servers, cluster, isDevelopment } = address;
   const denied = new DeniedRequest();
   await using client = await connect(address, { denied, credentials });
   return await denied.orResultOf(
-    work(client, { servers: servers.split(","), tls: address.flags, isDevelopment, cluster }),
+    action(client, { servers: servers.split(","), tls: address.flags, isDevelopment, cluster }),
   );
 }
 
@@ -53,10 +54,14 @@ async function loginOf(
     : credentials;
 }
 
-/** Runs `work` with a client of the cluster at `--endpoints`. @param env May have the user and the password. */
+/**
+ * Runs `action` with a client of the cluster at `--endpoints`.
+ *
+ * @param env May have the user and the password.
+ */
 export async function withEndpoints<T>(
   flags: ConnectionFlags & { readonly endpoints: string },
-  work: (client: QuorateClient, reached: ReachedCluster) => Promise<T>,
+  action: (client: QuorateClient, connection: ReachedCluster) => Promise<T>,
   env: NodeJS.ProcessEnv = process.env,
 ): Promise<T> {
   using pool = new EndpointPool(endpointSettings(flags));
@@ -69,10 +74,10 @@ export async function withEndpoints<T>(
     { cluster: "endpoints", timeoutMs, credentials },
     { transport, changesSharedLeases: flags.changesSharedLeases === true },
   );
-  return await work(client, { servers: [], isDevelopment: false, transport });
+  return await action(client, { servers: [], isDevelopment: false, transport });
 }
 
-/** Connects with the login that was found on this machine. If the broker refuses that one, connects without any. */
+/** Connects with the login that was discovered on this machine. If the broker rejects it, connects without a login. */
 export async function withFoundLogin<T>(
   address: ClusterAddress,
   connect: (address: ClusterAddress) => Promise<T>,

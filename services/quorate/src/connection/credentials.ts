@@ -4,47 +4,46 @@ import { withTerminal } from "../terminal/prompt";
 import type { ConnectionFlags } from "./cluster-address";
 import { shellWord } from "../terminal/command-name";
 
-/** Ours come first. Those of etcdctl count for every cluster, too, also one that is reached through a broker. */
+/** The environment variables for the login, in order of precedence. Those of etcdctl apply to every cluster, even one that is reached through a broker. */
 const VARIABLES = {
   user: ["QUORATE_USER", "ETCDCTL_USER"],
   password: ["QUORATE_PASSWORD", "ETCDCTL_PASSWORD"],
 } as const;
 
-/** Passwords that were typed. A command may connect more than once. */
-const typed = new Map<string, Promise<string>>();
+/** The passwords that were typed at the prompt, by user. They are cached, because a command may connect more than once. */
+const promptedPasswords = new Map<string, Promise<string>>();
 
 /**
- * Returns the user of `--user` or its variable. As in etcdctl, `--user` has the password behind a colon unless it is given apart.
- * If there is none, it is asked for.
+ * Returns the login from `--user` or its variable. As in etcdctl, the password follows a colon in `--user` unless it is given separately. If there is none, the user is prompted.
  *
  * @throws {CommandError} The password is missing, and there is no terminal.
  */
 export async function credentialsOf(
-  given: Pick<ConnectionFlags, "user" | "password">,
+  flags: Pick<ConnectionFlags, "user" | "password">,
   env: NodeJS.ProcessEnv,
-  ask: (user: string) => Promise<string> = askPassword,
+  prompt: (user: string) => Promise<string> = promptPassword,
 ): Promise<Credentials | undefined> {
-  const text = given.user ?? valueOf(env, VARIABLES.user);
+  const text = flags.user ?? firstSetVariable(env, VARIABLES.user);
   if (!text) {
-    if (given.password !== undefined) throw usageError("--password needs --user.");
+    if (flags.password !== undefined) throw usageError("--password needs --user.");
     return undefined;
   }
-  // A variable doesn't replace the password that stands beside the name in the flag.
-  const apart = given.password ?? (given.user?.includes(":") ? undefined : valueOf(env, VARIABLES.password));
-  if (apart) return { user: text, password: apart };
+  // A password in `--user NAME:PASSWORD` takes precedence over the variable.
+  const separatePassword = flags.password ?? (flags.user?.includes(":") ? undefined : firstSetVariable(env, VARIABLES.password));
+  if (separatePassword) return { user: text, password: separatePassword };
   const colon = text.indexOf(":");
   if (colon === 0) throw usageError("--user has no name before the colon.");
   if (colon > 0) return { user: text.slice(0, colon), password: text.slice(colon + 1) };
-  const password = typed.get(text) ?? ask(text);
-  typed.set(text, password);
+  const password = promptedPasswords.get(text) ?? prompt(text);
+  promptedPasswords.set(text, password);
   return { user: text, password: await password };
 }
 
-function valueOf(env: NodeJS.ProcessEnv, names: readonly string[]): string | undefined {
+function firstSetVariable(env: NodeJS.ProcessEnv, names: readonly string[]): string | undefined {
   return names.map((name) => env[name]).find(Boolean);
 }
 
-async function askPassword(user: string): Promise<string> {
+async function promptPassword(user: string): Promise<string> {
   const password = await withTerminal((terminal) => terminal.askSecret("Password: "));
   if (password !== undefined) return password;
   throw new CommandError(

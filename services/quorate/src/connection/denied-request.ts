@@ -1,9 +1,9 @@
 import { CommandError } from "../terminal/command-error";
 
-/** Every user may use its inbox, but only in its own cluster. */
+/** Matches an inbox subject. Every user may use its inbox in its own cluster, so a denied inbox suggests a wrong cluster name. */
 const INBOX = /^quorate\.[^.]+\.inbox\./;
 
-/** Ends a command whose request the broker has refused. It would wait in vain for the response, and a refused call has changed nothing. */
+/** Fails a command as soon as the broker denies one of its requests. The command would otherwise wait for a response that never comes. A denied request has changed nothing. */
 export class DeniedRequest {
   readonly #denied = Promise.withResolvers<never>();
 
@@ -23,8 +23,13 @@ export class DeniedRequest {
     this.#denied.reject(new CommandError(message));
   }
 
-  /** @throws {CommandError} The broker has refused a request. @throws As `work` does. */
-  orResultOf<T>(work: Promise<T>): Promise<T> {
-    return Promise.race([work, this.#denied.promise]);
+  /**
+   * Returns the result of `pending`, unless the broker denies a request first.
+   *
+   * @throws {CommandError} The broker has denied a request.
+   * @throws The errors of `pending`.
+   */
+  orResultOf<T>(pending: Promise<T>): Promise<T> {
+    return Promise.race([pending, this.#denied.promise]);
   }
 }

@@ -2,15 +2,15 @@ import { relative, resolve } from "node:path";
 import { shellWord, commandName } from "../terminal/command-name";
 import { DATA_DIR_DEFAULT } from "./cluster-file";
 
-/** Returns the command line `quorate WORDS` for the development cluster in `dataDir`, as the user can paste it. */
-export function commandFor(dataDir: string, words: string, cwd = process.cwd()): string {
+/** Returns the command line `quorate ARGS` for the development cluster in `dataDir`, ready to paste. */
+export function commandFor(dataDir: string, args: string, cwd = process.cwd()): string {
   const flag =
     dataDir === resolve(cwd, DATA_DIR_DEFAULT) ? "" : ` --data-dir ${shellWord(shownPath(dataDir, cwd))}`;
-  return `${commandName()} ${words}${flag}`;
+  return `${commandName()} ${args}${flag}`;
 }
 
-/** Returns the path from `cwd` if it is below that, else the whole path. */
+/** Returns the path relative to `cwd` if it is below that, and otherwise the absolute path. */
 export function shownPath(path: string, cwd = process.cwd()): string {
-  const below = relative(cwd, path);
-  return below === "" || below.startsWith("..") ? path : below;
+  const relativePath = relative(cwd, path);
+  return relativePath === "" || relativePath.startsWith("..") ? path : relativePath;
 }

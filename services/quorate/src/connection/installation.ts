@@ -19,11 +19,12 @@ import { membersWithoutList } from "../migrations/installed-members";
 import { CommandError } from "../terminal/command-error";
 import type { ConnectionFlags } from "./cluster-address";
 
-/** Where backups are, and the files that open them. */
+/** The location of backups, and the key and credential files that are needed to read them. */
 export interface BackupAccess extends Pick<KnownBackups, "target" | "encryptionKeyFile"> {
   readonly s3Files?: S3Files | undefined;
 }
 
+/** The member that `quorate init` and its `install.sh` have set up on this machine. */
 export interface InstalledMember {
   /** The directory of its settings. */
   readonly home: string;
@@ -32,7 +33,7 @@ export interface InstalledMember {
   readonly cluster: string;
   readonly name: string;
   readonly dataDir: string;
-  /** The user of its units. */
+  /** The OS user that its systemd units run as. */
   readonly owner: { readonly uid: number; readonly gid: number };
   /** All machines in the form of `--initial-cluster`. `undefined` if its settings name none. */
   readonly members: string | undefined;
@@ -50,28 +51,28 @@ export interface AdminDirectory {
 /**
  * Returns the member that `install.sh` has set up here, with the settings that systemd gives to its units.
  *
- * @param root The tests have another one.
- * @throws {CommandError} There is one, but this user may not read its settings.
+ * @param root The root of the file system. Tests pass another one.
+ * @throws {CommandError} There is such a member, but this user may not read its settings.
  */
 export function installedMember(root = "/"): InstalledMember | undefined {
-  const unit = MEMBER_UNITS.findLast((one) => existsSync(join(root, dropInOf(one))));
-  const [generated, ...own] = unit === undefined ? [] : settingsFilesOf(root, unit);
+  const unit = MEMBER_UNITS.findLast((candidate) => existsSync(join(root, dropInOf(candidate))));
+  const [generated, ...overrides] = unit === undefined ? [] : settingsFilesOf(root, unit);
   if (unit === undefined || generated === undefined) return undefined;
-  const member = settingsIn([generated, ...own]);
+  const member = readEnvironmentFiles([generated, ...overrides]);
   const { ETCD_NAME: name, ETCD_INITIAL_CLUSTER_TOKEN: cluster } = member;
   if (name === undefined || cluster === undefined) return undefined;
-  const agent = settingsIn(settingsFilesOf(root, `backup-agent@${name}`));
+  const agent = readEnvironmentFiles(settingsFilesOf(root, `backup-agent@${name}`));
   const { QUORATE_TARGET: target, QUORATE_ENCRYPTION_KEY_FILE: key } = agent;
-  const home = dirname(generated);
+  const configDir = dirname(generated);
   const { uid, gid } = statSync(generated);
   return {
-    home,
+    home: configDir,
     unit,
     cluster,
     name,
     owner: { uid, gid },
     dataDir: join(root, DATA_DIRECTORY),
-    members: settingsIn([join(home, RESTORE_SETTINGS)])["MEMBERS"] ?? membersWithoutList(member),
+    members: readEnvironmentFiles([join(configDir, RESTORE_SETTINGS)])["MEMBERS"] ?? membersWithoutList(member),
     backups: target
       ? { target, encryptionKeyFile: key || undefined, s3Files: s3SettingsIn(agent) }
       : undefined,
@@ -79,29 +80,29 @@ export function installedMember(root = "/"): InstalledMember | undefined {
   };
 }
 
-let kept: InstalledMember | undefined;
-let keptAdmin: ReturnType<typeof readAdminDirectory> | undefined;
+let cachedMember: InstalledMember | undefined;
+let cachedAdmin: ReturnType<typeof readAdminDirectory> | undefined;
 
 /**
- * Reads the settings now for {@link readableMember} and {@link adminDirectory}, because only root may be able to read some of them.
+ * Reads and caches the settings for {@link readableMember} and {@link adminDirectory}. Call this before dropping root, because only root may be able to read some of them.
  *
  * @returns What {@link adminDirectory} returns from now on. The caller may replace its paths.
  */
 export function keepInstallation(): AdminDirectory | undefined {
-  kept = readableMember();
+  cachedMember = readableMember();
   const path = process.env["QUORATE_ADMIN_DIR"];
   try {
-    keptAdmin = path ? readAdminDirectory(path) : undefined;
+    cachedAdmin = path ? readAdminDirectory(path) : undefined;
   } catch (error) {
-    if (!(error instanceof CommandError)) throw error; // else whoever needs the directory reports it
+    if (!(error instanceof CommandError)) throw error; // a CommandError is reported later, by the code that needs the directory
   }
-  return keptAdmin?.directory;
+  return cachedAdmin?.directory;
 }
 
-/** Like {@link installedMember}, for a command that can do without. */
+/** Like {@link installedMember}, but returns `undefined` if this user may not read the settings. */
 export function readableMember(): InstalledMember | undefined {
   try {
-    return kept ?? installedMember();
+    return cachedMember ?? installedMember();
   } catch (error) {
     if (error instanceof CommandError) return undefined;
     throw error;
@@ -109,10 +110,9 @@ export function readableMember(): InstalledMember | undefined {
 }
 
 /**
- * Returns the directory that `admin/env.sh` names. It counts only while the client addresses are those of its cluster, because people point
- * `ETCDCTL_ENDPOINTS` elsewhere in the same shell.
+ * Returns the admin directory that `admin/env.sh` names. It is used only while the client addresses are those of its cluster, because people point `ETCDCTL_ENDPOINTS` elsewhere in the same shell.
  *
- * @throws {CommandError} It is gone or corrupt.
+ * @throws {CommandError} The directory is missing or corrupt.
  */
 export function adminDirectory(
   env: NodeJS.ProcessEnv,
@@ -120,12 +120,16 @@ export function adminDirectory(
 ): AdminDirectory | undefined {
   const path = env["QUORATE_ADMIN_DIR"];
   if (!path) return undefined;
-  const { addresses, directory } = keptAdmin ?? readAdminDirectory(path);
+  const { addresses, directory } = cachedAdmin ?? readAdminDirectory(path);
   const isOwn = (url: string): boolean => addresses.includes(url.replace(/^(?:https:\/\/)?/, "https://"));
   return endpoints && !endpoints.split(",").every(isOwn) ? undefined : directory;
 }
 
-/** @returns Also the client addresses of its cluster. */
+/**
+ * Reads an admin directory, and also returns the client addresses of its cluster.
+ *
+ * @returns Also the client addresses of its cluster.
+ */
 function readAdminDirectory(path: string): {
   readonly addresses: readonly string[];
   readonly directory: AdminDirectory;
@@ -161,21 +165,21 @@ function s3SettingsIn(variables: Readonly<Record<string, string>>): S3Files {
   return { ...s3FilesIn(variables), variables };
 }
 
-/** Returns the files of variables that a unit's drop-in lists. Later ones override earlier ones. */
+/** Returns the environment files that a unit's drop-in lists. Later ones override earlier ones. */
 function settingsFilesOf(root: string, unit: string): string[] {
-  const lines = textOf(join(root, dropInOf(unit))).matchAll(/^EnvironmentFile=-?(\/.*)$/gm);
+  const lines = readSettingsText(join(root, dropInOf(unit))).matchAll(/^EnvironmentFile=-?(\/.*)$/gm);
   return [...lines].map(([, path]) => join(root, path!));
 }
 
 /** Reads lines of `NAME=VALUE`, with the quotes that systemd and a shell have in common. */
-function settingsIn(files: readonly string[]): Record<string, string> {
-  const lines = files.flatMap((file) => [...textOf(file).matchAll(/^[ \t]*(\w+)[ \t]*=(.*)$/gm)]);
+function readEnvironmentFiles(files: readonly string[]): Record<string, string> {
+  const lines = files.flatMap((file) => [...readSettingsText(file).matchAll(/^[ \t]*(\w+)[ \t]*=(.*)$/gm)]);
   const unquoted = (value: string): string =>
     /^'(.*)'$/.exec(value)?.[1] ?? /^"(.*)"$/.exec(value)?.[1]?.replaceAll(/\\(["$`\\])/g, "$1") ?? value;
   return Object.fromEntries(lines.map(([, name, value]) => [name!, unquoted(value!.trim())]));
 }
 
-function textOf(path: string): string {
+function readSettingsText(path: string): string {
   try {
     return readSmallFile(path).toString();
   } catch (cause) {

@@ -8,20 +8,20 @@ import { withClient } from "./connection";
 import { failureBehind } from "./error-advice";
 import { silentMembers } from "./silent-home";
 
-const STATUS_MS = 2000;
-/** The first overview after a pause can take almost three seconds. */
-const OVERVIEW_MS = 3500;
+const STATUS_TIMEOUT_MS = 2000;
+/** The timeout of an overview request. The first one after an idle period can take almost three seconds. */
+const OVERVIEW_TIMEOUT_MS = 3500;
 const NO_MEMBER =
   "no member answers it. Start the members. If they have formed a new cluster, such as from a backup, restart all separate gateways and fan-outs.";
 
-/** Returns why a call had no response in time, and what to do, after looking at the cluster once more. */
-export async function reasonForNoAnswer(given: ConnectionFlags): Promise<string> {
-  const flags = { ...given, healthIsEnough: true, isOverviewOptional: true };
-  const [leaderId, silent] = await Promise.all([
-    leaderOf(flags).catch((error: unknown) =>
-      error instanceof AccessError ? "refused" : lostAnswersIn(error),
+/** Queries the cluster to find out why a call timed out, and returns the reason with advice. */
+export async function reasonForNoAnswer(connectionFlags: ConnectionFlags): Promise<string> {
+  const flags = { ...connectionFlags, healthIsEnough: true, isOverviewOptional: true };
+  const [leaderId, unresponsive] = await Promise.all([
+    fetchLeaderId(flags).catch((error: unknown) =>
+      error instanceof AccessError ? "refused" : lostResponsesExplanation(error),
     ),
-    withClient(flags, (client) => silentMembers(client, { timeoutMs: OVERVIEW_MS })).catch(() => undefined),
+    withClient(flags, (client) => silentMembers(client, { timeoutMs: OVERVIEW_TIMEOUT_MS })).catch(() => undefined),
   ]);
   if (leaderId === "refused")
     return "A member answers, but it may see no leader. `status` tells that to a --user with a valid password.";
@@ -32,34 +32,34 @@ export async function reasonForNoAnswer(given: ConnectionFlags): Promise<string>
   }
   if (leaderId !== undefined)
     return "The cluster works, but this call took too long. Try again, or wait longer with --timeout SECONDS.";
-  if (Array.isArray(silent))
-    return `The gateway runs, but gets no answer from ${silent.join(", ")}. Its status and snapshots need its --home-member. Run \`quorate doctor\` for the next step.`;
+  if (Array.isArray(unresponsive))
+    return `The gateway runs, but gets no answer from ${unresponsive.join(", ")}. Its status and snapshots need its --home-member. Run \`quorate doctor\` for the next step.`;
   const endpoints = endpointFlagsOf(flags, process.env)?.endpoints;
   if (endpoints !== undefined)
-    return silent === "all"
+    return unresponsive === "all"
       ? `A gateway runs at ${hideCredentials(endpoints)}, but ${NO_MEMBER}`
       : `Nothing answers at ${hideCredentials(endpoints)}. The member may be stopped or hang, or this machine may not reach it.`;
   const address = await clusterAddressOf(flags);
-  const heard = await clustersHeard(address).catch((): string[] => []);
+  const clusters = await clustersHeard(address).catch((): string[] => []);
   const { cluster, servers } = address;
-  const where = hideCredentials(servers);
-  if (heard.includes(cluster))
-    return `A gateway of the cluster "${cluster}" runs at ${where}, but ${NO_MEMBER}`;
-  const missing = `No gateway of a cluster "${cluster}" answers at ${where}.`;
-  return heard.length === 0
+  const shownServers = hideCredentials(servers);
+  if (clusters.includes(cluster))
+    return `A gateway of the cluster "${cluster}" runs at ${shownServers}, but ${NO_MEMBER}`;
+  const missing = `No gateway of a cluster "${cluster}" answers at ${shownServers}.`;
+  return clusters.length === 0
     ? `${missing} Start the cluster, or choose another with --cluster or --nats-url.`
-    : `${missing} These clusters do: ${heard.join(", ")}. Choose one with --cluster.`;
+    : `${missing} These clusters do: ${clusters.join(", ")}. Choose one with --cluster.`;
 }
 
 /** Returns the client library's explanation of why no response arrives, if it has one. */
-function lostAnswersIn(error: unknown): string | undefined {
+function lostResponsesExplanation(error: unknown): string | undefined {
   if (failureBehind(error) !== "answers-lost") return undefined;
   return messageOf(error).replace("context deadline exceeded: ", "");
 }
 
-function leaderOf(flags: ConnectionFlags): Promise<bigint> {
+function fetchLeaderId(flags: ConnectionFlags): Promise<bigint> {
   const status = async (client: QuorateClient): Promise<bigint> =>
-    (await client.status({ timeoutMs: STATUS_MS })).leaderId;
+    (await client.status({ timeoutMs: STATUS_TIMEOUT_MS })).leaderId;
   return withClient(flags, status);
 }
 

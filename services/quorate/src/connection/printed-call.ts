@@ -18,31 +18,31 @@ export async function withHeader<T>(
   return { result, header };
 }
 
-type Call<T> = (client: QuorateClient, options: CallOptions, reached: ReachedCluster) => Promise<T>;
+type Call<T> = (client: QuorateClient, options: CallOptions, connection: ReachedCluster) => Promise<T>;
 
-/** Calls the cluster, and prints the result in the format of `-w`. `call` passes the options to the request whose response counts. */
+/** Calls the cluster, and prints the result in the format of `-w`. `call` must pass the options to the request whose response header is to be printed. */
 export async function printCall<T>(flags: OutputFlags, call: Call<T>, render: Renderer<T>): Promise<void> {
-  if (flags.writeOut === "protobuf") return void process.stdout.write(await answerTo(flags, call));
+  if (flags.writeOut === "protobuf") return void process.stdout.write(await fetchEncodedResponse(flags, call));
   const format = parseOutputFormat(flags.writeOut);
-  const { result, header } = await withClient(flags, (client, reached) =>
-    withHeader((options) => call(client, options, reached)),
+  const { result, header } = await withClient(flags, (client, connection) =>
+    withHeader((options) => call(client, options, connection)),
   );
   process.stdout.write(render(result, format, header));
 }
 
 /** Returns the response as the server has encoded it. */
-function answerTo<T>(flags: OutputFlags, call: Call<T>): Promise<Uint8Array> {
-  return withClient(flags, async (client, reached) => {
-    const { transport } = reached;
+function fetchEncodedResponse<T>(flags: OutputFlags, call: Call<T>): Promise<Uint8Array> {
+  return withClient(flags, async (client, connection) => {
+    const { transport } = connection;
     if (transport === undefined) throw usageError("-w protobuf needs --endpoints.");
     let answer: Uint8Array = EMPTY_BYTES;
-    await call(client, { onHeader: () => void (answer = transport.lastAnswer) }, reached);
+    await call(client, { onHeader: () => void (answer = transport.lastAnswer) }, connection);
     return answer;
   });
 }
 
-/** For the commands that take any value of `-w`, and print their sentence for a format that they don't have. */
+/** Replaces an unsupported value of `-w` by "simple". It is for the commands that accept any value, and print their plain message for a format that they lack. */
 export function withKnownFormat(flags: OutputFlags): OutputFlags {
-  const known = ["json", "fields", ...(flags.endpoints === undefined ? [] : ["protobuf"])];
-  return { ...flags, writeOut: known.find((format) => format === flags.writeOut) ?? "simple" };
+  const supported = ["json", "fields", ...(flags.endpoints === undefined ? [] : ["protobuf"])];
+  return { ...flags, writeOut: supported.find((format) => format === flags.writeOut) ?? "simple" };
 }

@@ -4,7 +4,7 @@ import { homeStatus } from "./silent-home";
 
 /** Time limit for the first attempt at each call of an export or import, in milliseconds. */
 export const CALL_TIMEOUT_MS = 15_000;
-/** The limit doubles up to this one, because a large page needs long on a slow link. */
+/** The timeout doubles after each expiry up to this limit, because a large page takes long on a slow link. */
 const CALL_TIMEOUT_MS_MAX = 120_000;
 
 /** Number of concurrent calls. */
@@ -12,27 +12,27 @@ const CONCURRENCY = 8;
 const ATTEMPTS = 10;
 const PAUSE_MS = 500;
 /** Codes of errors that may be temporary. */
-const TEMPORARY: readonly string[] = ["UNAVAILABLE", "DEADLINE_EXCEEDED", "RESOURCE_EXHAUSTED", "UNKNOWN"];
+const TEMPORARY_CODES: readonly string[] = ["UNAVAILABLE", "DEADLINE_EXCEEDED", "RESOURCE_EXHAUSTED", "UNKNOWN"];
 
-/** Runs `work` for all items, several at once. */
+/** Runs `action` for all items, several at once. */
 export async function forEachConcurrently<T>(
   items: Iterable<T>,
-  work: (item: T) => Promise<void>,
+  action: (item: T) => Promise<void>,
   concurrency = CONCURRENCY,
 ): Promise<void> {
   const iterator = items[Symbol.iterator]();
   const worker = async (): Promise<void> => {
-    for (let next = iterator.next(); next.done !== true; next = iterator.next()) await work(next.value);
+    for (let next = iterator.next(); next.done !== true; next = iterator.next()) await action(next.value);
   };
   await Promise.all(Array.from({ length: concurrency }, worker));
 }
 
-/** Fails by the command's deadline if the cluster doesn't serve. Only work that has begun is worth the long retries. */
+/** Fails within the command's timeout if the cluster has no quorum. Call it first: the long retries are only worthwhile once the work has begun. */
 export async function requireQuorum(client: Pick<QuorateClient, "members">): Promise<void> {
   await client.members();
 }
 
-/** Fails by the command's deadline if no member answers. A watch needs no majority, but would try to open for ever. It reports other failures itself. */
+/** Fails within the command's timeout if no member responds. A watch needs no quorum, but would otherwise try to connect for ever. It reports other failures itself. */
 export async function requireReachable(client: Pick<QuorateClient, "status" | "inspection">): Promise<void> {
   await homeStatus(client).catch((error: unknown) => {
     if (error instanceof QuorateError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.code))
@@ -40,7 +40,7 @@ export async function requireReachable(client: Pick<QuorateClient, "status" | "i
   });
 }
 
-/** Repeats a call after a temporary error. Only for calls that may be repeated. The options have the time limit. */
+/** Retries a call after temporary errors, and passes it the timeout to use. The call must be idempotent. */
 export async function withRetries<T>(call: (options: CallOptions) => Promise<T>): Promise<T> {
   let timeoutMs = CALL_TIMEOUT_MS;
   for (let attempt = 1; ; attempt += 1) {
@@ -48,7 +48,7 @@ export async function withRetries<T>(call: (options: CallOptions) => Promise<T>)
       return await call({ timeoutMs });
     } catch (error) {
       if (error instanceof QuotaError) {
-        // A rate only slows the work down. No wait helps against other limits.
+        // A rate limit only slows the work down, so it doesn't count as an attempt. Waiting doesn't help against other limits.
         if (error.retryMs === undefined) throw error;
         attempt -= 1;
         await pause(error.retryMs);
@@ -61,7 +61,7 @@ export async function withRetries<T>(call: (options: CallOptions) => Promise<T>)
   }
 }
 
-/** Repeats a call after temporary errors, until `performance.now()` reaches `deadline`. Only for calls that may be repeated. */
+/** Retries a call after temporary errors, until `performance.now()` reaches `deadline`. The call must be idempotent. */
 export async function repeatUntil<T>(deadline: number, call: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
@@ -74,5 +74,5 @@ export async function repeatUntil<T>(deadline: number, call: () => Promise<T>): 
 }
 
 function isTemporary(error: unknown): boolean {
-  return error instanceof QuorateError && TEMPORARY.includes(error.code);
+  return error instanceof QuorateError && TEMPORARY_CODES.includes(error.code);
 }

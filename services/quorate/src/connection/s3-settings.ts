@@ -1,47 +1,51 @@
-/** Gives a command the settings with which the agents reach their bucket, also when none of them runs. */
+/** Gives a command the S3 settings that the backup agents use, even when no agent is running. */
 import { locateBlobStore, useS3Files, type S3Files } from "@quorate/backup";
 import { adminDirectory, readableMember, type BackupAccess } from "./installation";
 import { CommandError } from "../terminal/command-error";
 
-/** With one of these, the operator has said where a bucket without `endpoint=` is. */
-const OWN_ENDPOINT = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_PROFILE"];
+/** If one of these variables is set, the operator has chosen the endpoint for a bucket whose URL has no `endpoint=`. */
+const ENDPOINT_VARIABLES = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_PROFILE"];
 
 /**
- * Sets the variables for a target until the result is disposed of.
+ * Applies the S3 settings for a target until the result is disposed of.
  *
- * @param known From the agent, a member or the installation that has named the target. Without it, the operator has typed the address.
- * @param installed The targets of `quorate init` on this machine. The settings of one count if it is the same target.
+ * @param knownFiles The S3 files of the agent, member or installation that has named the target. Without them, the operator has typed the address.
+ * @param installed The targets of `quorate init` on this machine. The settings of one are used if it is the same target.
  */
 export async function useS3Settings(
   target: string,
-  known?: S3Files,
+  knownFiles?: S3Files,
   installed = installedTargets,
 ): Promise<Disposable> {
   const url = URL.parse(target);
   if (url?.protocol !== "s3:") return await useS3Files(undefined);
-  const isOwn = !url.searchParams.has("endpoint") && OWN_ENDPOINT.some((name) => process.env[name]);
-  if (known?.variables !== undefined || (known === undefined && isOwn)) return await useS3Files(known);
-  for (const one of installed())
-    if (await isSameTarget(url, one))
-      return await useS3Files(known ? { ...known, variables: one.s3Files?.variables } : one.s3Files);
-  return await useS3Files(known);
+  const hasOperatorEndpoint = !url.searchParams.has("endpoint") && ENDPOINT_VARIABLES.some((name) => process.env[name]);
+  if (knownFiles?.variables !== undefined || (knownFiles === undefined && hasOperatorEndpoint)) return await useS3Files(knownFiles);
+  for (const candidate of installed())
+    if (await isSameTarget(url, candidate))
+      return await useS3Files(knownFiles ? { ...knownFiles, variables: candidate.s3Files?.variables } : candidate.s3Files);
+  return await useS3Files(knownFiles);
 }
 
-/** Returns the one spelling of a store that agents report. @param known As for {@link useS3Settings}. */
-export async function addressOf(target: string, known?: S3Files): Promise<string> {
-  using _settings = await useS3Settings(target, known);
-  return await located(target);
+/**
+ * Returns the canonical address of a backup store, as agents report it.
+ *
+ * @param knownFiles As for {@link useS3Settings}.
+ */
+export async function addressOf(target: string, knownFiles?: S3Files): Promise<string> {
+  using _settings = await useS3Settings(target, knownFiles);
+  return await locateOrKeep(target);
 }
 
 async function isSameTarget(url: URL, { target, s3Files }: BackupAccess): Promise<boolean> {
   if (URL.parse(target)?.host !== url.host) return false;
   using _files = await useS3Files(s3Files);
   const withoutRegion = async (address: string): Promise<string> =>
-    (await located(address)).replace(/&region=.*/, "");
+    (await locateOrKeep(address)).replace(/&region=.*/, "");
   return (await withoutRegion(url.href)) === (await withoutRegion(target));
 }
 
-function located(target: string): Promise<string> {
+function locateOrKeep(target: string): Promise<string> {
   return locateBlobStore(target).then(
     ({ address }) => address,
     () => target,
@@ -49,11 +53,11 @@ function located(target: string): Promise<string> {
 }
 
 function installedTargets(): readonly BackupAccess[] {
-  const own = readableMember()?.backups ?? [];
+  const memberBackups = readableMember()?.backups ?? [];
   try {
-    return [own, adminDirectory(process.env)?.backups ?? []].flat();
+    return [memberBackups, adminDirectory(process.env)?.backups ?? []].flat();
   } catch (error) {
-    if (error instanceof CommandError) return [own].flat();
+    if (error instanceof CommandError) return [memberBackups].flat();
     throw error;
   }
 }

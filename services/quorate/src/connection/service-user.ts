@@ -1,9 +1,7 @@
 /**
- * A member's files and its backup agent name paths: the backups, their key, credentials for S3. The service's user can write those names,
- * so a command that opened them as root would let that user read or delete root's files. The command becomes that user first.
+ * Drops root's privileges to the service's user. A member's files and its backup agent name paths: the backups, their key, credentials for S3. The service's user can change those paths, so a command that opened them as root would let that user read or delete root's files.
  *
- * The files that root itself names must stay readable. Each is copied to a file without a name, which only this process has open. Other
- * processes of that user can't reach it through /proc, because the kernel protects a process that has changed its user.
+ * The files that root itself names must stay readable. Each is copied to an unlinked file, which only this process has open. Other processes of that user can't reach it through /proc, because the kernel protects a process that has changed its user.
  */
 import {
   accessSync,
@@ -33,16 +31,15 @@ const FILE_VARIABLES = [
 ];
 
 /**
- * If root runs this, it goes on as `owner`.
+ * If the command runs as root, switches to the user `owner`.
  *
- * @param flags Those of the command. Paths in them that the owner can't read are replaced, and so are those in the environment and in
- * the directory of `admin/env.sh`.
+ * @param flags The command's flags. Paths in them that the owner can't read are replaced by readable copies, and so are those in the environment and in the directory of `admin/env.sh`.
  */
 export async function becomeServiceUser(owner: Owner, flags: object = {}): Promise<void> {
   if (process.getuid?.() !== 0 || owner.uid === 0) return;
   const admin = keepInstallation();
   const profiles = { ...homeProfileFiles() };
-  const places: readonly (readonly [object, readonly string[]])[] = [
+  const pathSources: readonly (readonly [object, readonly string[]])[] = [
     [flags, FILE_FLAGS],
     [process.env, FILE_VARIABLES],
     [profiles, Object.keys(profiles)],
@@ -50,20 +47,24 @@ export async function becomeServiceUser(owner: Owner, flags: object = {}): Promi
     [admin?.backups ?? {}, FILE_FLAGS],
     [admin?.backups.s3Files ?? {}, ["credentialsFile"]],
   ];
-  const files = places.flatMap(([holder, names]) =>
+  const files = pathSources.flatMap(([holder, names]) =>
     names.flatMap((name) => {
-      const given: unknown = Reflect.get(holder, name);
-      return typeof given === "string" ? [{ holder, name, given, copy: copyOf(given, owner) }] : [];
+      const path: unknown = Reflect.get(holder, name);
+      return typeof path === "string" ? [{ holder, name, given: path, copy: copyToUnlinkedFile(path, owner) }] : [];
     }),
   );
   await becomeUser(owner);
-  for (const { holder, name, given, copy } of files)
-    if (copy !== undefined && (copy.isOnlyOne || !isReadable(given))) Reflect.set(holder, name, copy.path);
+  for (const { holder, name, given: path, copy } of files)
+    if (copy !== undefined && (copy.isOnlyOne || !isReadable(path))) Reflect.set(holder, name, copy.path);
   useHomeProfileFiles(profiles);
 }
 
-/** @returns `undefined` if the file can't be read. Whoever needs it says why. `isOnlyOne`: it was a pipe, which is empty now. */
-function copyOf(
+/**
+ * Copies a file to an unlinked file that the owner can read. In the result, `wasPipe` is true if the original was a pipe, which is empty now.
+ *
+ * @returns `undefined` if the file can't be read. The code that needs it reports the error.
+ */
+function copyToUnlinkedFile(
   path: string,
   { uid, gid }: Owner,
 ): { readonly path: string; readonly isOnlyOne: boolean } | undefined {
@@ -74,7 +75,7 @@ function copyOf(
     const file = openSync(join(directory.path, "copy"), "w+", 0o600);
     writeSync(file, content, 0, content.length, 0);
     fchownSync(file, uid, gid);
-    fchmodSync(file, (stats.mode & 0o777) | 0o400); // a secret that everybody may read is still refused
+    fchmodSync(file, (stats.mode & 0o777) | 0o400); // keep the mode, so that a world-readable secret is still rejected
     return { path: `/dev/fd/${file}`, isOnlyOne: !stats.isFile() };
   } catch {
     return undefined;

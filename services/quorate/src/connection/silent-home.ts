@@ -1,10 +1,9 @@
 import { QuorateError, type CallOptions, type MemberStatus, type QuorateClient } from "@quorate/client";
 
 /**
- * Returns the names of the members that don't answer the gateway. A separate gateway serves on while its home member is down, but its
- * Status fails. So a failed Status alone doesn't show that the cluster is out of reach.
+ * Returns the names of the members that don't respond to the gateway. A separate gateway keeps serving while its home member is down, but its Status fails. So a failed Status alone doesn't show that the cluster is unreachable.
  *
- * @returns `undefined` if all members answer, or if there is no overview.
+ * @returns `undefined` if all members respond, or if there is no overview.
  */
 export async function silentMembers(
   client: Pick<QuorateClient, "inspection">,
@@ -17,16 +16,20 @@ export async function silentMembers(
   return names.length === 0 ? undefined : names;
 }
 
-/** @returns `undefined` if the gateway's home member is silent, while other members answer. */
+/**
+ * Returns the status of the gateway's home member, or `undefined` if that member is unresponsive while others respond.
+ *
+ * @returns `undefined` if the gateway's home member is silent, while other members answer.
+ */
 export async function homeStatus(
   client: Pick<QuorateClient, "status" | "inspection">,
 ): Promise<MemberStatus | undefined> {
   try {
     return await client.status();
   } catch (error) {
-    const isSilent =
+    const isUnresponsive =
       error instanceof QuorateError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.code);
-    if (isSilent && Array.isArray(await silentMembers(client))) return undefined;
+    if (isUnresponsive && Array.isArray(await silentMembers(client))) return undefined;
     throw error;
   }
 }

@@ -6,7 +6,7 @@ import { DATA_DIR_DEFAULT, readClusterFile } from "./cluster-file";
 import { commandFor, shownPath } from "./hints";
 import type { ClusterAddress } from "./cluster-address";
 
-/** Makes the error for a broker that doesn't take the connection, with what to do about it. */
+/** Returns the error for a failed connection to a broker, with advice. */
 export function brokerError(address: ClusterAddress, cause: unknown): CommandError {
   if (cause instanceof BrokerAccessError) return new CommandError(`${cause.message}.`, 2, { cause });
   const options = { cause };
@@ -22,20 +22,20 @@ export function brokerError(address: ClusterAddress, cause: unknown): CommandErr
       1,
       options,
     );
-  const why = (cause as Error).cause;
-  if (code !== "broker-unreachable" || why instanceof BrokerTlsError || why instanceof BrokerClosedError)
+  const innerCause = (cause as Error).cause;
+  if (code !== "broker-unreachable" || innerCause instanceof BrokerTlsError || innerCause instanceof BrokerClosedError)
     return new CommandError(`${messageOf(cause)}.`, 1, options);
-  const where = hideCredentials(address.servers);
-  if (address.isDevelopment) return new CommandError(developmentText(address, where), 1, options);
+  const shownServers = hideCredentials(address.servers);
+  if (address.isDevelopment) return new CommandError(developmentText(address, shownServers), 1, options);
   const servers = address.servers.split(",");
   const isClientAddress = servers.some((url) => /:2379$/.test(url));
   const advice = isClientAddress
     ? "Port 2379 is usually a client address: give it with --endpoints."
     : "Start the broker, or correct --nats-url. To reach a member at its client address, give --endpoints HOST:2379.";
-  return new CommandError(`No broker answers at ${where}${reasonOf(cause as Error)}. ${advice}`, 1, options);
+  return new CommandError(`No broker answers at ${shownServers}${causeSuffix(cause as Error)}. ${advice}`, 1, options);
 }
 
-function developmentText({ flags }: ClusterAddress, where: string): string {
+function developmentText({ flags }: ClusterAddress, shownServers: string): string {
   const dataDir = resolve(flags.dataDir ?? DATA_DIR_DEFAULT);
   const file = readClusterFile(dataDir);
   const cluster = `the development cluster in ${shownPath(dataDir)}`;
@@ -46,10 +46,10 @@ function developmentText({ flags }: ClusterAddress, where: string): string {
     broker === undefined
       ? "Start it again."
       : `Start it with \`${commandFor(dataDir, `dev start ${broker.name}`)}\`.`;
-  return `Cannot reach ${cluster}: its broker doesn't answer at ${where}. ${remedy}`;
+  return `Cannot reach ${cluster}: its broker doesn't answer at ${shownServers}. ${remedy}`;
 }
 
-function reasonOf({ cause }: Error): string {
+function causeSuffix({ cause }: Error): string {
   if (cause === undefined) return "";
   const { code } = cause as { code?: unknown };
   return code === "CONNECTION_REFUSED" ? ": nothing listens there" : `: ${messageOf(cause)}`;

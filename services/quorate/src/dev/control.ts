@@ -12,20 +12,20 @@ export interface ControlRequest {
   readonly command: "status" | "stop" | "kill" | "pause" | "resume" | "start" | "add" | "remove";
   /** Name of a process or a member; not for "status", "stop" and "add". */
   readonly name?: string;
-  /** For "add": doesn't promote the new member. */
+  /** For "add": keeps the new member a learner. */
   readonly learner?: boolean;
-  /** For "add" and "remove": the user who changes the members, if the cluster wants one. */
+  /** For "add" and "remove": the user who changes the membership, if authentication is on. */
   readonly credentials?: Credentials | undefined;
 }
 
-/** Returns the text to print, or throws why the request failed. */
+/** Handles a control request. Returns the text to print, or throws if the request fails. */
 type Handler = (request: ControlRequest) => Promise<string>;
 
 export interface ControlAnswer {
   readonly ok: boolean;
   /** Text for the user. */
   readonly message: string;
-  /** The text is that of an error of the cluster. */
+  /** True if the message is an error that the cluster returned. */
   readonly isRelayed?: boolean;
 }
 
@@ -42,8 +42,7 @@ export function controlPath(dataDir: string): string {
 }
 
 /**
- * Serves one request for each connection: a line of JSON, answered by another one. The socket also makes sure that a directory has only one
- * supervisor.
+ * Serves the supervisor's control socket. Each connection has one request and one response, each a line of JSON. The socket also ensures that a directory has only one supervisor.
  *
  * @throws {CommandError} Another supervisor uses the socket.
  */
@@ -53,8 +52,8 @@ export async function serveControl(path: string, handle: Handler): Promise<Async
   const server = createServer((socket) => serve(socket, handle));
   await new Promise<void>((resolve, reject) => {
     server.once("error", (cause) => {
-      const taken = "code" in cause && cause.code === "EADDRINUSE";
-      const message = taken
+      const isInUse = "code" in cause && cause.code === "EADDRINUSE";
+      const message = isInUse
         ? "Another supervisor has just started here."
         : `Cannot listen on ${path}: ${cause.message}.`;
       reject(new CommandError(message, 1, { cause }));
@@ -77,7 +76,11 @@ export function isSupervisorRunning(path: string): Promise<boolean> {
   });
 }
 
-/** @throws {CommandError} No supervisor listens, or it closed the connection without a response. */
+/**
+ * Sends a request to the supervisor, and returns its response.
+ *
+ * @throws {CommandError} No supervisor listens, or it closed the connection without a response.
+ */
 export function requestSupervisor(path: string, request: ControlRequest): Promise<ControlAnswer> {
   return new Promise((resolve, reject) => {
     const socket = connect(path, () => socket.write(`${JSON.stringify(request)}\n`));
@@ -107,11 +110,11 @@ function serve(socket: Socket, handle: Handler): void {
     text += chunk;
     if (text.length > REQUEST_CHARACTERS_MAX) socket.destroy();
     if (!text.endsWith("\n")) return;
-    void answerTo(text, handle).then((answer) => socket.end(`${JSON.stringify(answer)}\n`));
+    void handleRequestLine(text, handle).then((answer) => socket.end(`${JSON.stringify(answer)}\n`));
   });
 }
 
-async function answerTo(text: string, handle: Handler): Promise<ControlAnswer> {
+async function handleRequestLine(text: string, handle: Handler): Promise<ControlAnswer> {
   try {
     return { ok: true, message: await handle(JSON.parse(text) as ControlRequest) };
   } catch (error) {

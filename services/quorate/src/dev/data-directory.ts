@@ -53,7 +53,7 @@ export function readTopology(dataDir: string): Topology {
   return parseTopology(readSmallFile(topologyPath(dataDir)).toString(), topologyPath(dataDir));
 }
 
-/** Notes that the cluster has worked. From now on, a member without data has lost it. */
+/** Records that the cluster has been ready once. From now on, a member without data must have lost them. */
 export function markInitialized(dataDir: string): void {
   const topology = readTopology(dataDir);
   if (!topology.initialized) writeTopology(dataDir, { ...topology, initialized: true });

@@ -21,7 +21,7 @@ export interface StartReport {
 export async function runDetached(options: DevOptions): Promise<string> {
   const logPath = join(options.dataDir, "logs", "supervisor.log");
   const log = openSync(logPath, "a");
-  const given = {
+  const flagValues = {
     "data-dir": options.dataDir,
     "client-urls": options.clientUrls.join(","),
     fanouts: options.fanouts,
@@ -34,7 +34,7 @@ export async function runDetached(options: DevOptions): Promise<string> {
     "nats-url": options.natsUrl,
     "broker-port": options.brokerPort,
   };
-  const flags = Object.entries(given).flatMap(([flag, value]) =>
+  const flags = Object.entries(flagValues).flatMap(([flag, value]) =>
     value === undefined ? [] : [devWords(`--${flag}`), `${value}`],
   );
   if (options.openBroker) flags.push("--open-broker");
@@ -60,7 +60,7 @@ export async function runDetached(options: DevOptions): Promise<string> {
     (seconds) => tellTerminal(`Still starting after ${seconds} s ...`),
     reported,
   );
-  // The supervisor may have been ready just before the signal reached it. It stops all the same.
+  // The supervisor may have become ready just before the signal reached it. It stops anyway.
   if (report.kind === "failed" || isInterrupted) {
     if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
     throw new CommandError(isInterrupted ? "The start was interrupted. No process is left." : report.text);

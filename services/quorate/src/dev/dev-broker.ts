@@ -14,11 +14,11 @@ export interface DevBrokerOptions {
   readonly dataDir: string;
   /** Where applications connect: `nats://HOST:PORT`. */
   readonly url: string;
-  /** Everybody may use every subject. */
+  /** True if everybody may use every subject. */
   readonly isOpen: boolean;
 }
 
-/** How the services of a development cluster get to its broker. */
+/** How the services of a development cluster connect to its broker. */
 export interface DevBroker extends Disposable {
   readonly url: string;
   /** The file with their secret, if they need one. */
@@ -26,9 +26,9 @@ export interface DevBroker extends Disposable {
 }
 
 /**
- * Writes the configuration of the broker, and accepts applications for it.
+ * Writes the broker's configuration, and starts the NATS proxy through which applications connect.
  *
- * @param ports Holds the broker's own port, at which it listens only later.
+ * @param ports Reserves the broker's own port, on which it listens only later.
  * @throws {CommandError} The address can't be used.
  */
 export async function prepareDevBroker(
@@ -43,16 +43,16 @@ export async function prepareDevBroker(
   const brokerUrl = localNatsUrl(await ports.choose("127.0.0.1", []));
   const credentials = serviceCredentialsPath(dataDir);
   const serviceKey = keepOrWriteCredentials(credentials);
-  // An application may bring the login that it has in production.
-  const entrance = new NatsEntrance(
+  // The proxy lets an application connect with the login that it has in production.
+  const proxy = new NatsEntrance(
     { url, brokerUrl, tls: undefined, sharesInboxes: false, onlyKey: serviceKey },
     { logger: SILENT_LOGGER },
   );
-  writeConfig(dataDir, brokerUrl, developmentUsersText(cluster, serviceKey, entrance.password));
-  await entrance.listen().catch((cause: unknown) => {
+  writeConfig(dataDir, brokerUrl, developmentUsersText(cluster, serviceKey, proxy.password));
+  await proxy.listen().catch((cause: unknown) => {
     throw new CommandError(messageOf(cause), 1, { cause });
   });
-  return { url: brokerUrl, credentials, [Symbol.dispose]: () => entrance.close() };
+  return { url: brokerUrl, credentials, [Symbol.dispose]: () => proxy.close() };
 }
 
 function writeConfig(dataDir: string, listenUrl: string, users?: string): void {

@@ -33,10 +33,14 @@ import { Supervisor } from "./supervisor";
 import { presentMembers } from "./topology";
 
 const NATS_PROBE_MS = 3_000;
-/** One Ctrl-C comes twice under `npm start`: from the terminal, and forwarded by npm. */
+/** Signals within this time count as one. Under `npm start`, one Ctrl-C arrives twice: from the terminal, and forwarded by npm. */
 const REPEATED_SIGNAL_MS = 1000;
 
-/** Runs a development cluster until it is stopped. With `--detach` it returns as soon as the cluster works. @throws {CommandError} */
+/**
+ * Runs a development cluster until it is stopped. With `--detach` it returns as soon as the cluster is ready.
+ *
+ * @throws {CommandError} A flag is invalid, or the cluster can't start.
+ */
 export async function devCommand(flags: DevFlags): Promise<void> {
   const options = parseDevOptions(flags);
   checkSchedule(options.backups?.schedule);
@@ -57,15 +61,19 @@ export async function devCommand(flags: DevFlags): Promise<void> {
   else await supervise({ ...options, cluster: topology.cluster }, natsServer, flags.supervised ?? false);
 }
 
-/** The services inherit the variables and warn too, but only in their logs. */
+/** Warns of unknown environment variables. The services inherit them and warn too, but only in their logs. */
 function warnOfUnknownVariables(): void {
   const parsers = [parseNodeOptions, parseGatewayOptions, parseFanoutOptions, parseAgentOptions];
-  const known = parsers.flatMap(({ variables }) => variables);
-  for (const text of variableWarnings(unknownVariables(process.env, known)))
+  const knownVariables = parsers.flatMap(({ variables }) => variables);
+  for (const text of variableWarnings(unknownVariables(process.env, knownVariables)))
     console.error(`Warning: ${text}.`);
 }
 
-/** The engine may have to be compiled, which takes longer than the members may take to start. @throws {CommandError} */
+/**
+ * Loads the storage engine before the members start. It may have to be compiled, which takes longer than their start timeout.
+ *
+ * @throws {CommandError} It can't be loaded.
+ */
 function prepareEngine(): void {
   try {
     loadEngine();
@@ -74,7 +82,11 @@ function prepareEngine(): void {
   }
 }
 
-/** @throws {CommandError} An address for a gateway is in use. */
+/**
+ * Checks that the gateways' ports are free.
+ *
+ * @throws {CommandError} One is in use.
+ */
 async function checkClientUrls(urls: readonly string[], isFree = isPortFree): Promise<void> {
   for (const url of urls) {
     const { host, port } = addressOf(url);
@@ -89,7 +101,11 @@ async function checkClientUrls(urls: readonly string[], isFree = isPortFree): Pr
   }
 }
 
-/** Checks the schedule before the start, because the agent would only end again and again. @throws {CommandError} It is invalid. */
+/**
+ * Validates the backup schedule before the start, because the agent would otherwise crash-loop.
+ *
+ * @throws {CommandError} It is invalid.
+ */
 function checkSchedule(schedule: string | undefined): void {
   if (schedule === undefined) return;
   const fault = cronFault(schedule, "UTC");
@@ -190,7 +206,7 @@ function stopOnSignals(supervisor: Supervisor, supervised: boolean): void {
   let stoppingSince: number | undefined;
   const stop = (): void => {
     if (stoppingSince !== undefined) {
-      // A second signal ends everything at once.
+      // A second signal kills all processes at once.
       if (performance.now() - stoppingSince > REPEATED_SIGNAL_MS) supervisor.killAll();
       return;
     }
@@ -200,8 +216,8 @@ function stopOnSignals(supervisor: Supervisor, supervised: boolean): void {
   };
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, stop);
   process.once("exit", () => supervisor.killAll());
-  // A write fails when the reader of the output is gone (`npm start | head`). That must not end the supervisor before its processes.
+  // A write fails when the reader of the output has exited (`npm start | head`). That must not make the supervisor exit before its processes.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
-  // The command that started this supervisor was ended before the cluster was ready.
+  // A disconnect means that the command that started this supervisor was killed before the cluster was ready.
   if (supervised) process.once("disconnect", stop);
 }

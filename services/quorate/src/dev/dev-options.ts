@@ -60,7 +60,7 @@ export interface DevOptions {
   readonly fanouts: number;
   /** Whether the watch-fanouts also publish each change as a plain message. */
   readonly eventSubjects: EventSubjects;
-  /** A list with commas. Only the changes below these prefixes are published. */
+  /** Key prefixes, separated by commas. Only the changes below them are published. */
   readonly eventPrefixes?: string | undefined;
   /** Absolute path. */
   readonly dataDir: string;
@@ -89,12 +89,16 @@ const MEMBERS_MAX = 7;
 const GATEWAYS_MAX = 16;
 const FANOUTS_DEFAULT = 1;
 const FANOUTS_MAX = 16;
-/** The raft-node's parser requires these flags. The real ones are chosen later. */
-const ANY_MEMBER = "--name=n --cluster=c --data-dir=.".split(" ");
+/** Placeholders for the flags that the raft-node's parser requires. The real ones are chosen later. */
+const PLACEHOLDER_MEMBER_FLAGS = "--name=n --cluster=c --data-dir=.".split(" ");
 /** An eighth of a raft-node's default, because all members share the disk of a developer's machine. */
 const BALLAST_BYTES_DEFAULT = 8 * 1024 * 1024;
 
-/** @throws {CommandError} An option is invalid, or contradicts another. */
+/**
+ * Parses the flags of `quorate dev`.
+ *
+ * @throws {CommandError} An option is invalid, or contradicts another.
+ */
 export function parseDevOptions(flags: DevFlags): DevOptions {
   if (flags.cluster !== undefined && !/^[A-Za-z0-9_-]{1,64}$/.test(flags.cluster)) {
     throw usageError(
@@ -111,13 +115,13 @@ export function parseDevOptions(flags: DevFlags): DevOptions {
       flags.members === undefined
         ? undefined
         : wholeNumber("--members", flags.members, { min: 1, max: MEMBERS_MAX }),
-    clientUrls: clientUrlsOf(flags),
+    clientUrls: parseClientUrls(flags),
     fanouts:
       flags.fanouts === undefined
         ? FANOUTS_DEFAULT
         : wholeNumber("--fanouts", flags.fanouts, { min: 1, max: FANOUTS_MAX }),
-    eventSubjects: eventSubjectsOf(flags),
-    eventPrefixes: eventPrefixesOf(flags),
+    eventSubjects: parseEventSubjects(flags),
+    eventPrefixes: parseEventPrefixes(flags),
     dataDir: resolve(flags.dataDir ?? DATA_DIR_DEFAULT),
     natsUrl: flags.natsUrl,
     brokerPort:
@@ -126,9 +130,9 @@ export function parseDevOptions(flags: DevFlags): DevOptions {
         : wholeNumber("--broker-port", flags.brokerPort, { min: 1, max: PORT_MAX }),
     openBroker: flags.openBroker ?? false,
     cluster: flags.cluster,
-    autoHeal: autoHealOf(flags),
-    nodeFlags: nodeFlagsOf(flags),
-    backups: backupsOf(flags),
+    autoHeal: parseAutoHeal(flags),
+    nodeFlags: parseNodeFlags(flags),
+    backups: parseBackupPlan(flags),
     fresh: flags.fresh ?? false,
     detach: flags.detach ?? false,
     logs: flags.logs ?? false,
@@ -140,17 +144,21 @@ export function ownWitnessIn(dataDir: string): string {
   return resolve(dataDir, "witness");
 }
 
-function autoHealOf({ autoHeal = true }: DevFlags): boolean {
+function parseAutoHeal({ autoHeal = true }: DevFlags): boolean {
   if (autoHeal === true || autoHeal === "on" || autoHeal === "off") return autoHeal !== "off";
   throw usageError(`--auto-heal is on or off, not "${autoHeal}".`);
 }
 
-/** Checks the flags for the raft-nodes here, so that there is one error and not one from each member. @throws {CommandError} */
-function nodeFlagsOf(flags: DevFlags): Record<string, string> {
+/**
+ * Returns the flags for the raft-nodes. They are validated here, so that the user gets one error and not one from each member.
+ *
+ * @throws {CommandError} A flag is invalid.
+ */
+function parseNodeFlags(flags: DevFlags): Record<string, string> {
   const { alarmClear, autoCompactionMode, autoCompactionRetention } = flags;
-  // A retention alone means the mode "periodic". Alarms that are cleared by hand are for trying out etcd's full store.
+  // Use etcd's default mode in two cases: a retention alone means "periodic", and manual alarm clearing is for trying out etcd's behaviour with a full store.
   const isLikeEtcd = autoCompactionRetention !== undefined || alarmClear === "manual";
-  const given = Object.entries({
+  const nodeFlags = Object.entries({
     "quota-backend-bytes": flags.quotaBackendBytes,
     "alarm-clear": alarmClear,
     "auto-compaction-mode": autoCompactionMode ?? (isLikeEtcd ? undefined : "space"),
@@ -166,11 +174,11 @@ function nodeFlagsOf(flags: DevFlags): Record<string, string> {
         : flags.witness,
   }).filter((flag): flag is [string, string] => flag[1] !== undefined);
   try {
-    parseNodeOptions([...ANY_MEMBER, ...given.map(([flag, value]) => `--${flag}=${value}`)], {});
+    parseNodeOptions([...PLACEHOLDER_MEMBER_FLAGS, ...nodeFlags.map(([flag, value]) => `--${flag}=${value}`)], {});
   } catch (error) {
     throw error instanceof ConfigurationError ? usageError(devWords(error.message).split("\n")) : error;
   }
-  return Object.fromEntries(given);
+  return Object.fromEntries(nodeFlags);
 }
 
 /** Replaces the one flag of a raft-node that has another name in `quorate dev`. */
@@ -178,7 +186,7 @@ export function devWords(text: string): string {
   return text.replace("--snapshot-catchup-entries", "--log-keep-entries");
 }
 
-function backupsOf({ backupTarget, backupSchedule }: DevFlags): BackupPlan | undefined {
+function parseBackupPlan({ backupTarget, backupSchedule }: DevFlags): BackupPlan | undefined {
   if (backupTarget === undefined) {
     if (backupSchedule === undefined) return undefined;
     throw usageError("--backup-schedule needs --backup-target, the place for the backups.");
@@ -187,28 +195,28 @@ function backupsOf({ backupTarget, backupSchedule }: DevFlags): BackupPlan | und
   return { target: isUrl ? backupTarget : resolve(backupTarget), schedule: backupSchedule };
 }
 
-/** On by default, unlike in production: a developer wants to see the events, and the load of the broker doesn't matter. */
-function eventPrefixesOf({ eventPrefixes, eventSubjects }: DevFlags): string | undefined {
+function parseEventPrefixes({ eventPrefixes, eventSubjects }: DevFlags): string | undefined {
   if (eventPrefixes === undefined) return undefined;
   if (eventSubjects === "off")
     throw usageError("--event-prefixes publishes changes, but --event-subjects is off.");
-  const wrong = eventPrefixes.split(",").find((prefix) => !isEventPrefix(prefix.trim()));
-  if (wrong !== undefined) throw usageError(`--event-prefixes "${wrong}" is not ${EVENT_PREFIX_FORM}.`);
+  const invalidPrefix = eventPrefixes.split(",").find((prefix) => !isEventPrefix(prefix.trim()));
+  if (invalidPrefix !== undefined) throw usageError(`--event-prefixes "${invalidPrefix}" is not ${EVENT_PREFIX_FORM}.`);
   return eventPrefixes;
 }
 
-function eventSubjectsOf({ eventSubjects = "on" }: DevFlags): EventSubjects {
+/** Parses `--event-subjects`. It is on by default, unlike in production: a developer wants to see the events, and the broker's load doesn't matter. */
+function parseEventSubjects({ eventSubjects = "on" }: DevFlags): EventSubjects {
   if (eventSubjects === "on" || eventSubjects === "off") return eventSubjects;
   throw usageError(`--event-subjects is on or off, not "${eventSubjects}".`);
 }
 
-function clientUrlsOf(flags: DevFlags): string[] {
+function parseClientUrls(flags: DevFlags): string[] {
   const gateways =
     flags.gateways === undefined
       ? undefined
       : wholeNumber("--gateways", flags.gateways, { min: 1, max: GATEWAYS_MAX });
   if (flags.clientUrls === undefined) {
-    return Array.from({ length: gateways ?? 1 }, (_, at) => `http://127.0.0.1:${FIRST_CLIENT_PORT + at}`);
+    return Array.from({ length: gateways ?? 1 }, (_, index) => `http://127.0.0.1:${FIRST_CLIENT_PORT + index}`);
   }
   const urls = flags.clientUrls.split(",").map((url) => clientUrl(url.trim()));
   if (gateways !== undefined && gateways !== urls.length) {

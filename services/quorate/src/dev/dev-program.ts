@@ -127,7 +127,12 @@ function dataDirOf(flags: DevFlags): string {
   return resolve(flags.dataDir ?? DATA_DIR_DEFAULT);
 }
 
-/** Sends a request to the supervisor of `dataDir`. @returns The text to print. @throws {CommandError} The request failed. */
+/**
+ * Sends a request to the supervisor of `dataDir`.
+ *
+ * @returns The text to print.
+ * @throws {CommandError} The request failed.
+ */
 async function controlCommand(dataDir: string, request: ControlRequest): Promise<string> {
   const path = readClusterFile(dataDir)?.supervisor?.control ?? controlPath(dataDir);
   if (!(await isSupervisorRunning(path))) {
@@ -149,7 +154,11 @@ async function controlCommand(dataDir: string, request: ControlRequest): Promise
   return answer.message;
 }
 
-/** Returns a table of the processes. @throws {CommandError} No supervisor runs. */
+/**
+ * Returns a table of the processes.
+ *
+ * @throws {CommandError} No supervisor runs.
+ */
 async function devStatusCommand(dataDir: string): Promise<string> {
   await controlCommand(dataDir, { command: "status" });
   const file = readClusterFile(dataDir);

@@ -52,12 +52,12 @@ export function renderLogLine(name: string, line: string, options: LogLineOption
     return undefined;
   const record = serviceRecord(line) ?? fromBroker ?? { time: undefined, level: undefined, message: line };
   const level = (record.level ?? "").padEnd(5);
-  const painted =
+  const coloredLevel =
     options.color && record.level !== undefined
       ? styleText(COLORS[record.level], level, { validateStream: false })
       : level;
   const time = record.time === undefined ? " ".repeat(12) : timeOfDay(record.time);
-  return `${time} ${name.padEnd(options.nameWidth)} ${painted} ${printable(record.message)}`;
+  return `${time} ${name.padEnd(options.nameWidth)} ${coloredLevel} ${printable(record.message)}`;
 }
 
 function serviceRecord(line: string): LogRecord | undefined {
@@ -98,7 +98,7 @@ function errorText(error: unknown): string {
 
 function timeOfDay(time: number): string {
   const date = new Date(time);
-  const two = (value: number): string => String(value).padStart(2, "0");
-  const clock = [date.getHours(), date.getMinutes(), date.getSeconds()].map(two).join(":");
+  const twoDigits = (value: number): string => String(value).padStart(2, "0");
+  const clock = [date.getHours(), date.getMinutes(), date.getSeconds()].map(twoDigits).join(":");
   return `${clock}.${String(date.getMilliseconds()).padStart(3, "0")}`;
 }

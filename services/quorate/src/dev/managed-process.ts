@@ -16,11 +16,11 @@ export interface ManagedProcessDependencies {
   readonly report: (message: string) => void;
 }
 
-/** Exit codes of a raft-node that is not restarted: it has fenced itself and waits for an operator, or was removed from the cluster. */
-const NOT_RESTARTED: readonly (number | null)[] = [74, 77];
+/** The exit codes after which a raft-node isn't restarted: it has fenced itself and waits for an operator, or was removed from the cluster. */
+const NO_RESTART_EXIT_CODES: readonly (number | null)[] = [74, 77];
 const STOP_GRACE_MS = 5_000;
 
-/** One process of the cluster. It is restarted if it ends by itself, but not after it was killed on request. */
+/** One process of a development cluster. It is restarted if it exits by itself, but not after it was killed on request. */
 export class ManagedProcess {
   readonly process: SupervisedProcess;
   readonly log: ProcessLog;
@@ -29,7 +29,7 @@ export class ManagedProcess {
   #command: readonly string[] = [];
   #watchdog: BrokerWatchdog | undefined;
 
-  /** @param plan A new one counts from the next start. */
+  /** @param plan How to start the process. A replaced plan takes effect at the next start. */
   constructor(
     public plan: ProcessPlan,
     private readonly dependencies: ManagedProcessDependencies,
@@ -37,16 +37,16 @@ export class ManagedProcess {
     this.log = dependencies.log;
     this.process = new SupervisedProcess({
       launch: () => this.#launch(),
-      exited: (exit) => this.#exited(exit),
+      exited: (exit) => this.#onExit(exit),
       changed: dependencies.changed,
     });
   }
 
   describe(): ClusterProcess {
-    const { command: _program, args: _args, presentId, ...facts } = this.plan;
+    const { command: _program, args: _args, presentId, ...planFields } = this.plan;
     const { pid, status } = this.process;
     return {
-      ...facts,
+      ...planFields,
       ...(presentId && { memberId: presentId() }),
       ...(pid !== undefined && { pid }),
       status,
@@ -69,7 +69,7 @@ export class ManagedProcess {
     await this.log.close();
   }
 
-  /** A broker that the user has paused stays paused. */
+  /** Starts a watchdog that replaces a hanging broker. A broker that the user has paused stays paused. */
   #watchBroker(): BrokerWatchdog {
     return new BrokerWatchdog(this.dependencies.brokerUrl, {
       isExpected: () => this.process.status === "running",
@@ -84,13 +84,13 @@ export class ManagedProcess {
   #launch(): Launch {
     const { service, command, args, presentId } = this.plan;
     this.#command = [command, ...args];
-    // One address can't serve all processes. The gateways have the metrics of the cluster.
+    // The metrics address isn't inherited, because the processes can't share it. The gateways serve the cluster's metrics.
     const { QUORATE_LISTEN_METRICS_URLS: _shared, ...inherited } = process.env;
     const env = service === "nats-server" ? brokerEnvironment() : inherited;
     let memberId = presentId?.();
     const output = (line: string): void => {
       this.log.write(line);
-      // Healing may give the member a new id. The member logs something after it has stored that.
+      // Healing may give the member a new id. Check for that after each log line, because the member logs something after it has stored the id.
       const before = memberId;
       memberId = presentId?.();
       if (memberId !== before) this.dependencies.changed();
@@ -98,16 +98,20 @@ export class ManagedProcess {
     return { command: this.#command, env, output, isDetached: true };
   }
 
-  /** @returns The milliseconds until the next start, if there is one. */
-  #exited({ code, how }: Exit): number | undefined {
+  /**
+   * Handles an exit of the process. Returns the delay before its restart in milliseconds, or `undefined` if it isn't restarted.
+   *
+   * @returns The milliseconds until the next start, if there is one.
+   */
+  #onExit({ code, how }: Exit): number | undefined {
     const { report, startHint } = this.dependencies;
-    const ended = `${this.plan.name} ended (${how})`;
+    const exitText = `${this.plan.name} ended (${how})`;
     const decision = this.#restarts.exited(performance.now());
-    if (decision.kind === "give-up" || NOT_RESTARTED.includes(code))
+    if (decision.kind === "give-up" || NO_RESTART_EXIT_CODES.includes(code))
       return void report(
-        `${ended} and is not started again. See ${this.log.path}, then run \`${startHint}\`.`,
+        `${exitText} and is not started again. See ${this.log.path}, then run \`${startHint}\`.`,
       );
-    report(`${ended}: starting it again in ${decision.delayMs} ms.`);
+    report(`${exitText}: starting it again in ${decision.delayMs} ms.`);
     return decision.delayMs;
   }
 }

@@ -66,8 +66,8 @@ export async function removeMember(
   await using client = await connect(options);
   // A member that has healed has another id, and two while it heals.
   const id = parseHexId(member.memberId);
-  const selves = (await client.members()).filter((listed) => listed.id === id || listed.name === name);
-  for (const self of selves) await client.membership.remove(self.id);
+  const incarnations = (await client.members()).filter((listed) => listed.id === id || listed.name === name);
+  for (const incarnation of incarnations) await client.membership.remove(incarnation.id);
   writeTopology(dataDir, withoutMember(readTopology(dataDir), name));
   await stopProcess();
   rmSync(join(dataDir, name), { recursive: true, force: true });
@@ -96,8 +96,8 @@ async function promote(client: QuorateClient, name: string, id: bigint, dataDir:
       // An earlier attempt may have succeeded without a response.
       if (await isListed(client, id, (member) => !member.isLearner)) return;
       if (performance.now() > deadline) {
-        const again = `\`${commandFor(dataDir, `member promote ${hexId(id)}`)}\``;
-        throw new CommandError(`${name} runs, but is still a learner (${messageOf(error)}). Try ${again}.`);
+        const retryCommand = `\`${commandFor(dataDir, `member promote ${hexId(id)}`)}\``;
+        throw new CommandError(`${name} runs, but is still a learner (${messageOf(error)}). Try ${retryCommand}.`);
       }
     }
     await pause(RETRY_MS);
@@ -107,10 +107,10 @@ async function promote(client: QuorateClient, name: string, id: bigint, dataDir:
 async function isListed(
   client: QuorateClient,
   id: bigint,
-  as: (member: Member) => boolean,
+  matches: (member: Member) => boolean,
 ): Promise<boolean> {
   try {
-    return (await client.members()).some((member) => member.id === id && as(member));
+    return (await client.members()).some((member) => member.id === id && matches(member));
   } catch {
     return false; // the next attempt asks again
   }

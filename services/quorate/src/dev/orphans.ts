@@ -45,6 +45,6 @@ function signal(pid: number | undefined, name: NodeJS.Signals): void {
   try {
     process.kill(pid, name);
   } catch {
-    // It has ended since.
+    // The process has exited in the meantime.
   }
 }

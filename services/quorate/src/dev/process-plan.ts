@@ -6,14 +6,14 @@ import { brokerConfigPath, type ServiceName } from "../connection/cluster-file";
 import type { BackupPlan, DevOptions } from "./dev-options";
 import { initialCluster, presentMembers, type Topology, type TopologyMember } from "./topology";
 
-/** The command of one process of a development cluster, and the facts that `cluster.json` shows. */
+/** The command of one process of a development cluster, and the fields that `cluster.json` shows. */
 export interface ProcessPlan {
   readonly service: ServiceName;
   readonly name: string;
   readonly command: string;
   readonly args: readonly string[];
   readonly memberId?: string;
-  /** Returns `memberId`, unless the member has got another id by healing. */
+  /** Returns the member's current id: `memberId`, unless healing has given it another. */
   readonly presentId?: () => string;
   readonly clientUrl?: string;
   readonly url?: string;
@@ -41,18 +41,18 @@ export interface PlanOptions extends Pick<
 export function planProcesses(options: PlanOptions): ProcessPlan[] {
   const { topology, clientUrls } = options;
   const broker = options.natsServer === undefined ? [] : [planBroker(options, options.natsServer)];
-  const homes = clientUrls.map((_, at) => homeMemberOf(topology, at));
+  const homes = clientUrls.map((_, index) => homeMemberOf(topology, index));
   const nodes = presentMembers(topology).map((member) => {
-    const homed = clientUrls.filter((_, at) => homes[at]?.name === member.name);
-    return planNode(options, member, homed);
+    const gatewayUrls = clientUrls.filter((_, index) => homes[index]?.name === member.name);
+    return planNode(options, member, gatewayUrls);
   });
   // Several gateways each show the status of one member, as the endpoints of etcd do. A single gateway shows the member that answers.
   const haveHomeMembers = clientUrls.length > 1;
-  const gateways = clientUrls.map((clientUrl, at) => {
-    const home = haveHomeMembers ? homes[at]?.memberId : undefined;
-    return planGateway(options, `gateway${at + 1}`, clientUrl, home);
+  const gateways = clientUrls.map((clientUrl, index) => {
+    const home = haveHomeMembers ? homes[index]?.memberId : undefined;
+    return planGateway(options, `gateway${index + 1}`, clientUrl, home);
   });
-  const fanouts = Array.from({ length: options.fanouts }, (_, at) => planFanout(options, `fanout${at + 1}`));
+  const fanouts = Array.from({ length: options.fanouts }, (_, index) => planFanout(options, `fanout${index + 1}`));
   const agents = options.backups === undefined ? [] : [planAgent(options, options.backups)];
   return [...broker, ...nodes, ...fanouts, ...gateways, ...agents];
 }
@@ -75,7 +75,7 @@ function planBroker(options: PlanOptions, natsServer: string): ProcessPlan {
   };
 }
 
-function planNode(options: PlanOptions, member: TopologyMember, homed: string[]): ProcessPlan {
+function planNode(options: PlanOptions, member: TopologyMember, gatewayUrls: string[]): ProcessPlan {
   const { topology, dataDir } = options;
   const flags: Record<string, string> = {
     "member-id": member.memberId,
@@ -89,14 +89,14 @@ function planNode(options: PlanOptions, member: TopologyMember, homed: string[])
         }),
     ...options.nodeFlags,
   };
-  if (homed.length > 0) flags["advertise-client-urls"] = homed.join(",");
+  if (gatewayUrls.length > 0) flags["advertise-client-urls"] = gatewayUrls.join(",");
   const plan = planService(options, "raft-node", member.name, flags);
   const args = options.autoHeal === true ? [...plan.args, "--auto-heal"] : plan.args;
-  const presentId = (): string => {
+  const currentMemberId = (): string => {
     const admittedId = admittedIdOf(readRecord(join(dataDir, member.name)).membership);
     return admittedId === undefined ? member.memberId : hexId(admittedId);
   };
-  return { ...plan, args, memberId: member.memberId, presentId };
+  return { ...plan, args, memberId: member.memberId, presentId: currentMemberId };
 }
 
 function planGateway(
@@ -135,7 +135,7 @@ function planService(
 ): ProcessPlan {
   const { url, credentials } = options.broker;
   const memoryLimit = service === "backup-agent" ? undefined : options.nodeFlags["memory-limit"];
-  const all = {
+  const allFlags = {
     name,
     cluster: options.topology.cluster,
     ...flags,
@@ -143,7 +143,7 @@ function planService(
     "nats-url": url,
     ...(credentials !== undefined && { "broker-credentials": credentials }),
   };
-  const args = Object.entries(all).flatMap(([flag, value]) => [`--${flag}`, value]);
+  const args = Object.entries(allFlags).flatMap(([flag, value]) => [`--${flag}`, value]);
   return {
     service,
     name,

@@ -9,44 +9,43 @@ export interface ReadinessOptions {
   readonly clientUrls: readonly string[];
 }
 
-/** Under an emulator, a start takes most of a minute. */
-const READY_MS = 120_000;
+/** How long a cluster may take to become ready. Under an emulator, a start takes most of a minute. */
+const READY_TIMEOUT_MS = 120_000;
 const RETRY_MS = 100;
 const ATTEMPT_MS = 2_000;
 
 /**
  * Waits until a write succeeds, and until every gateway listens and is in the list of members.
  *
- * The write deletes a key that doesn't exist. It needs a majority like any other write, but creates no revision, so that the
- * user's first write gets the first one.
+ * The write deletes a key that doesn't exist. It needs a quorum like any other write, but creates no revision, so that the user's first write gets the first one.
  *
- * @param failure Called between attempts with the last one's failure. Returns a reason to stop waiting.
- * @throws {CommandError} The cluster did not work in time, or `failure` returned a reason.
+ * @param abortReason Called between attempts with the last one's failure. Returns a reason to stop waiting, if there is one.
+ * @throws {CommandError} The cluster wasn't ready in time, or `abortReason` returned a reason.
  */
 export async function waitUntilReady(
   options: ReadinessOptions,
-  failure: (last: string | undefined) => string | undefined,
+  abortReason: (lastFailure: string | undefined) => string | undefined,
 ): Promise<void> {
-  const deadline = performance.now() + READY_MS;
-  let last: string | undefined;
+  const deadline = performance.now() + READY_TIMEOUT_MS;
+  let lastFailure: string | undefined;
   while (performance.now() < deadline) {
-    const reason = failure(last);
+    const reason = abortReason(lastFailure);
     if (reason !== undefined) throw new CommandError(reason.split("\n"));
     try {
-      await attempt(options);
+      await checkReady(options);
       return;
     } catch (error) {
-      const isSilent = error instanceof QuorateError && error.code === "DEADLINE_EXCEEDED";
-      last = isSilent ? "the members have no leader yet" : messageOf(error);
+      const isTimeout = error instanceof QuorateError && error.code === "DEADLINE_EXCEEDED";
+      lastFailure = isTimeout ? "the members have no leader yet" : messageOf(error);
     }
     await pause(RETRY_MS);
   }
   throw new CommandError(
-    `The cluster took no write within ${READY_MS / 1000} s (last: ${last ?? "no attempt was made"}).`,
+    `The cluster took no write within ${READY_TIMEOUT_MS / 1000} s (last: ${lastFailure ?? "no attempt was made"}).`,
   );
 }
 
-async function attempt({ cluster, natsUrl, clientUrls }: ReadinessOptions): Promise<void> {
+async function checkReady({ cluster, natsUrl, clientUrls }: ReadinessOptions): Promise<void> {
   await using client = await QuorateClient.connect({
     servers: natsUrl,
     cluster,
@@ -63,9 +62,9 @@ async function attempt({ cluster, natsUrl, clientUrls }: ReadinessOptions): Prom
 }
 
 /**
- * Returns the client URLs of all members, once the cluster takes a write.
+ * Makes a test write, and returns the client URLs of all members.
  *
- * @returns `undefined` if the cluster wants a user, which also shows that a majority answers.
+ * @returns `undefined` if the cluster requires a login, which also shows that it has a quorum.
  */
 async function listedUrls(client: QuorateClient): Promise<readonly string[] | undefined> {
   try {

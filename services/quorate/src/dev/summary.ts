@@ -8,8 +8,8 @@ import { shellWord } from "../terminal/command-name";
 /** Returns a table of the processes and their addresses. */
 export function processTable(processes: readonly ClusterProcess[]): string {
   const rows = processes.map(({ name, service, status, pid, clientUrl, url, memberId }) => {
-    const where = clientUrl ?? url ?? (memberId === undefined ? "" : `member ${memberId}`);
-    return [name, service, status, String(pid ?? "-"), where];
+    const address = clientUrl ?? url ?? (memberId === undefined ? "" : `member ${memberId}`);
+    return [name, service, status, String(pid ?? "-"), address];
   });
   return textOf(table(["NAME", "SERVICE", "STATUS", "PID", "WHERE"], rows)).trimEnd();
 }

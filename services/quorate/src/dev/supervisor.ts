@@ -34,7 +34,7 @@ export interface SupervisorDependencies {
 
 const BROKER_TIMEOUT_MS = 10_000;
 const BROKER_POLL_MS = 50;
-/** Time for a removed member to end by itself, in milliseconds. The others may need its vote until then. */
+/** How long a removed member gets to exit by itself. The others may need its vote until then. */
 const LEAVE_GRACE_MS = 10_000;
 /** Each service is stopped before those that it depends on. */
 const STOP_ORDER = ["backup-agent", "kv-gateway", "watch-fanout", "raft-node", "nats-server"] as const;
@@ -48,7 +48,7 @@ export class Supervisor {
   #isStopping = false;
   /** Why the cluster isn't ready yet. */
   #waitingFor = "the broker does not listen yet";
-  #isEnded = false;
+  #hasStopped = false;
 
   constructor(
     private readonly options: SupervisorOptions,
@@ -85,8 +85,8 @@ export class Supervisor {
 
   async #start(): Promise<void> {
     await this.#startAll();
-    await waitUntilReady(this.options, (last) => {
-      if (last !== undefined) this.#waitingFor = last;
+    await waitUntilReady(this.options, (lastFailure) => {
+      if (lastFailure !== undefined) this.#waitingFor = lastFailure;
       return this.#startFailure();
     });
   }
@@ -96,7 +96,7 @@ export class Supervisor {
     this.#stopRequested.resolve(undefined);
   }
 
-  /** Kills all processes at once. Synchronous, because this process may be ending. */
+  /** Kills all processes at once. It is synchronous, because this process may be exiting. */
   killAll(): void {
     for (const managed of this.#processes) void managed.process.kill();
   }
@@ -105,11 +105,11 @@ export class Supervisor {
     for (const managed of this.#processes) {
       if (this.#isStopping) return;
       managed.start();
-      if (managed.plan.service === "nats-server") await this.#brokerListens();
+      if (managed.plan.service === "nats-server") await this.#waitForBroker();
     }
   }
 
-  async #brokerListens(): Promise<void> {
+  async #waitForBroker(): Promise<void> {
     const { host, port } = addressOf(this.options.brokerUrl);
     const deadline = performance.now() + BROKER_TIMEOUT_MS;
     while (!(await accepts(host, port, 500))) {
@@ -139,7 +139,7 @@ export class Supervisor {
       brokerUrl: this.options.brokerUrl,
       startHint,
       report,
-      changed: () => this.#record(),
+      changed: () => this.#writeClusterFile(),
     });
   }
 
@@ -147,7 +147,12 @@ export class Supervisor {
     return this.#processes.find(({ plan }) => plan.name === name);
   }
 
-  /** Changes one member at a time. @returns The text to print. @throws {CommandError} The change failed. */
+  /**
+   * Adds or removes a member, one at a time.
+   *
+   * @returns The text to print.
+   * @throws {CommandError} The change failed.
+   */
   async #changeMembers(request: ControlRequest): Promise<string> {
     if (this.#changingMembers) throw new CommandError("Another member is being added or removed.");
     this.#changingMembers = true;
@@ -178,14 +183,14 @@ export class Supervisor {
     await removed?.log.close();
     this.#processes = this.#processes.filter((managed) => managed !== removed);
     const gateways = this.#processes.filter(({ plan }) => plan.service === "kv-gateway");
-    const before = gateways.map(({ plan }) => plan.args.join());
+    const oldArgs = gateways.map(({ plan }) => plan.args.join());
     this.#replan();
-    for (const [at, gateway] of gateways.entries()) {
-      if (gateway.plan.args.join() === before[at] || gateway.process.status !== "running") continue;
+    for (const [index, gateway] of gateways.entries()) {
+      if (gateway.plan.args.join() === oldArgs[index] || gateway.process.status !== "running") continue;
       await gateway.process.kill();
       gateway.start();
     }
-    this.#record();
+    this.#writeClusterFile();
   }
 
   /** Returns the reason if the cluster can't become ready any more. */
@@ -203,12 +208,17 @@ export class Supervisor {
       const group = this.#processes.filter((managed) => managed.plan.service === service);
       await Promise.all(group.map((managed) => managed.stop()));
     }
-    this.#isEnded = true;
-    this.#record();
+    this.#hasStopped = true;
+    this.#writeClusterFile();
     this.#allStopped.resolve(undefined);
   }
 
-  /** @returns The text to print. @throws {CommandError} */
+  /**
+   * Handles a control request.
+   *
+   * @returns The text to print.
+   * @throws {CommandError} The request failed.
+   */
   async #handle(request: ControlRequest): Promise<string> {
     const { command, name = "" } = request;
     if (command === "stop") {
@@ -229,14 +239,14 @@ export class Supervisor {
     return this.#processes.map((managed) => managed.describe());
   }
 
-  #record(): void {
+  #writeClusterFile(): void {
     const { cluster, natsUrl, dataDir } = this.options;
     const supervisor = { pid: process.pid, control: controlPath(dataDir) };
     writeClusterFile(dataDir, {
       cluster,
       natsUrl,
-      processes: this.#isEnded ? [] : this.#describe(),
-      ...(this.#isEnded ? {} : { supervisor }),
+      processes: this.#hasStopped ? [] : this.#describe(),
+      ...(this.#hasStopped ? {} : { supervisor }),
     });
   }
 }

@@ -5,16 +5,13 @@ import * as z from "zod";
 import { CommandError } from "../terminal/command-error";
 import { CLUSTER_DEFAULT } from "../connection/cluster-file";
 
-/** The members of a development cluster and their first ids. One that heals keeps its new id in its own directory. Stored in `topology.json`. */
+/** The members of a development cluster and their original ids, as stored in `topology.json`. A member that heals keeps its new id in its own directory. */
 export interface Topology {
   readonly cluster: string;
   readonly clusterId: string;
   /** All members. Removed ones stay in the list, so that no name is used twice. */
   readonly members: readonly TopologyMember[];
-  /**
-   * Whether the cluster has worked once. From then on a member without data has lost it. It must not start as a new member, because it has
-   * voted before.
-   */
+  /** Whether the cluster has been ready once. From then on, a member without data must have lost them. It must not start as a new member, because it has voted before. */
   readonly initialized: boolean;
 }
 
@@ -35,20 +32,28 @@ export interface RequestedTopology {
 
 export const MEMBERS_DEFAULT = 3;
 
-/** @param randomId Returns a new 64-bit id that is not 0. */
-export function newTopology(requested: RequestedTopology, randomId = drawId): Topology {
+/**
+ * Returns the topology of a new cluster.
+ *
+ * @param randomId Returns a new 64-bit id that is not 0.
+ */
+export function newTopology(requested: RequestedTopology, randomId = randomNonZeroId): Topology {
   return {
     cluster: requested.cluster ?? CLUSTER_DEFAULT,
     clusterId: hexId(randomId()),
-    members: Array.from({ length: requested.members ?? MEMBERS_DEFAULT }, (_, at) => ({
-      name: `n${at + 1}`,
+    members: Array.from({ length: requested.members ?? MEMBERS_DEFAULT }, (_, index) => ({
+      name: `n${index + 1}`,
       memberId: hexId(randomId()),
     })),
     initialized: false,
   };
 }
 
-/** @throws {CommandError} The flags ask for another cluster than `topology`. */
+/**
+ * Checks that the flags match the stored topology.
+ *
+ * @throws {CommandError} The flags ask for another name or number of members.
+ */
 export function checkChanges(topology: Topology, requested: RequestedTopology, dataDir: string): void {
   const size = presentMembers(topology).length;
   if (requested.members !== undefined && requested.members !== size) {
@@ -82,7 +87,11 @@ export const TOPOLOGY_JSON: JsonFormat<Topology> = {
   }),
 };
 
-/** @throws {CommandError} The file is corrupt, or a newer build wrote it. */
+/**
+ * Parses `topology.json`.
+ *
+ * @throws {CommandError} The file is corrupt, or a newer build wrote it.
+ */
 export function parseTopology(text: string, path: string): Topology {
   try {
     return parseStoredJson(text, TOPOLOGY_JSON, path);
@@ -117,7 +126,7 @@ export function withoutMember(topology: Topology, name: string): Topology {
   return { ...topology, members };
 }
 
-/** Returns the founding members, also removed ones, for a raft-node's --initial-cluster. */
+/** Returns the initial members, including removed ones, for a raft-node's --initial-cluster. */
 export function initialCluster(topology: Topology): string {
   return topology.members
     .filter(({ joined }) => joined !== true)
@@ -125,7 +134,7 @@ export function initialCluster(topology: Topology): string {
     .join(",");
 }
 
-function drawId(): bigint {
+function randomNonZeroId(): bigint {
   // The id 0 means "none".
-  return randomBytes(8).readBigUInt64BE() || drawId();
+  return randomBytes(8).readBigUInt64BE() || randomNonZeroId();
 }

@@ -6,7 +6,7 @@ import type { EndpointSettings } from "./endpoint-settings";
 /** Keeps a connection to one of the client addresses, and opens one to another address when it is lost. */
 export class EndpointPool implements Disposable {
   #current: Promise<GrpcConnection> | undefined;
-  /** A connection that was left stays open for its running calls and watches. */
+  /** All connections that may still be open. One that was abandoned stays open for its running calls and watches. */
   readonly #opened = new Set<GrpcConnection>();
   #isClosed = false;
 
@@ -16,13 +16,17 @@ export class EndpointPool implements Disposable {
     return this.settings.addresses;
   }
 
-  /** @throws {CommandError} None of the addresses answers. */
+  /**
+   * Returns the current connection, and opens one if necessary.
+   *
+   * @throws {CommandError} None of the addresses responds.
+   */
   async connection(): Promise<GrpcConnection> {
     const awaited = this.#current;
     const current = await awaited?.catch(() => undefined);
     // A login may still be retried after its command has given up. A new connection would keep the process alive.
     if (this.#isClosed) throw new CommandError("The command has ended.");
-    if (awaited !== this.#current) return await this.connection(); // another call has left or replaced it
+    if (awaited !== this.#current) return await this.connection(); // another call has abandoned or replaced it
     if (current?.isOpen === true) return current;
     return await this.#connect(this.addresses);
   }
@@ -32,7 +36,7 @@ export class EndpointPool implements Disposable {
     return GrpcConnection.open(address, this.settings, signal);
   }
 
-  /** Called when the server at this connection can't do its work. Another address is used from now on, if there is one. */
+  /** Switches to another address, if there is one. Call it when the server at this connection can't serve requests. */
   leave(connection: GrpcConnection): void {
     const others = this.addresses.filter((address) => address !== connection.address);
     if (others.length === 0) return;
@@ -51,12 +55,12 @@ export class EndpointPool implements Disposable {
   }
 
   #connect(addresses: readonly GrpcAddress[]): Promise<GrpcConnection> {
-    this.#current = this.#first(addresses);
+    this.#current = this.#connectToFastest(addresses);
     return this.#current;
   }
 
   /** Connects to all addresses at once, and keeps the first one that answers. */
-  async #first(addresses: readonly GrpcAddress[]): Promise<GrpcConnection> {
+  async #connectToFastest(addresses: readonly GrpcAddress[]): Promise<GrpcConnection> {
     const losers = new AbortController();
     const attempts = addresses.map((address) => this.open(address, losers.signal));
     try {
@@ -75,7 +79,7 @@ export class EndpointPool implements Disposable {
       return first;
     } catch (error) {
       const { errors } = error as AggregateError;
-      const reasons = addresses.map(({ text }, at) => `${text}: ${messageOf(errors[at])}`).join("; ");
+      const reasons = addresses.map(({ text }, index) => `${text}: ${messageOf(errors[index])}`).join("; ");
       const hint = addresses.some(({ isTls }) => isTls)
         ? "Check --endpoints and the certificates."
         : "Check --endpoints; a server with TLS needs https:// or --cacert.";

@@ -17,7 +17,7 @@ export interface EndpointSettings {
 const DIAL_TIMEOUT = "2s";
 const TLS_FLAGS = { cert: "--cert", key: "--key", trustedCa: "--cacert" };
 
-/** The variables of etcdctl. A flag comes before its variable. */
+/** etcdctl's environment variables. A flag takes precedence over its variable. */
 const VARIABLES = {
   endpoints: "ETCDCTL_ENDPOINTS",
   cacert: "ETCDCTL_CACERT",
@@ -29,17 +29,25 @@ const VARIABLES = {
   commandTimeout: "ETCDCTL_COMMAND_TIMEOUT",
 } as const satisfies Partial<Record<keyof EndpointFlags, string>>;
 
-/** @throws {CommandError} A boolean variable has another value. */
+/**
+ * Fills in missing flags from etcdctl's environment variables.
+ *
+ * @throws {CommandError} A boolean variable is neither true nor false.
+ */
 export function withEtcdctlVariables(flags: EndpointFlags, env: NodeJS.ProcessEnv): EndpointFlags {
-  const given = Object.entries(VARIABLES).flatMap(([flag, variable]) =>
+  const fromEnv = Object.entries(VARIABLES).flatMap(([flag, variable]) =>
     env[variable] ? [[flag, env[variable]] as const] : [],
   );
-  const { insecureSkipTlsVerify, ...texts } = Object.fromEntries(given);
-  const skips = booleanOf(VARIABLES.insecureSkipTlsVerify, insecureSkipTlsVerify ?? "false");
-  return { ...texts, insecureSkipTlsVerify: skips, ...flags };
+  const { insecureSkipTlsVerify, ...texts } = Object.fromEntries(fromEnv);
+  const skipsVerification = booleanOf(VARIABLES.insecureSkipTlsVerify, insecureSkipTlsVerify ?? "false");
+  return { ...texts, insecureSkipTlsVerify: skipsVerification, ...flags };
 }
 
-/** @throws {CommandError} A flag has an invalid value, or a file can't be read. */
+/**
+ * Builds the connection settings for `--endpoints`.
+ *
+ * @throws {CommandError} A flag has an invalid value, or a file can't be read.
+ */
 export function endpointSettings(flags: EndpointFlags & { readonly endpoints: string }): EndpointSettings {
   const { endpoints, cacert, cert, key, insecureSkipTlsVerify = false, insecureTransport = "true" } = flags;
   if ((cert === undefined) !== (key === undefined)) throw usageError("--cert and --key need each other.");
@@ -55,25 +63,33 @@ export function endpointSettings(flags: EndpointFlags & { readonly endpoints: st
       request: wholeNumber("--max-request-bytes", flags.maxRequestBytes || "0") || Infinity,
       answer: wholeNumber("--max-recv-bytes", flags.maxRecvBytes || "0") || Infinity,
     },
-    tls: hasFiles || addresses.some(({ isTls }) => isTls) ? dialerOf({ files, expects }) : undefined,
+    tls: hasFiles || addresses.some(({ isTls }) => isTls) ? createDialer({ files, expects }) : undefined,
   };
 }
 
-/** @throws {CommandError} The text is not a positive time such as 5s. */
+/**
+ * Parses a Go duration, and returns milliseconds.
+ *
+ * @throws {CommandError} The text is not a positive time such as 5s.
+ */
 export function durationMsOf(flag: string, text: string): number {
   const milliseconds = goDurationMs(text);
   if (milliseconds !== undefined && milliseconds > 0) return milliseconds;
   throw usageError(`${flag} "${text}" is not a time such as 5s or 1m30s.`, ToolExit.FAILED);
 }
 
-/** @throws {CommandError} */
+/**
+ * Parses a Go boolean.
+ *
+ * @throws {CommandError} The text is neither true nor false.
+ */
 export function booleanOf(name: string, text: string | boolean): boolean {
   const value = typeof text === "boolean" ? text : goBoolean(text);
   if (value === undefined) throw usageError(`${name} "${text}" is neither true nor false.`, ToolExit.FAILED);
   return value;
 }
 
-function dialerOf(options: TlsDialerOptions): TlsDialer {
+function createDialer(options: TlsDialerOptions): TlsDialer {
   try {
     return new TlsDialer(options, {});
   } catch (error) {
@@ -85,10 +101,10 @@ const HOST_AND_PORT = /^(?:(https?):\/\/)?(\[[\da-fA-F:.%\w]+\]|[^\s:/@[\]]*):(\
 const SOCKET = /^unix(s?):(?:\/\/)?(.+)$/;
 
 /**
- * Reads `--endpoints`: HOST:PORT, or a URL with http, https, unix or unixs.
+ * Parses `--endpoints`: HOST:PORT, or a URL with http, https, unix or unixs.
  *
- * @param usesTls Whether addresses that don't say it use TLS.
- * @throws {CommandError}
+ * @param usesTls Whether addresses without a scheme use TLS.
+ * @throws {CommandError} An address is invalid.
  */
 export function parseEndpoints(list: string, usesTls: boolean): GrpcAddress[] {
   // A script that builds the list in a loop leaves a comma at one end.
@@ -101,7 +117,7 @@ function parseEndpoint(text: string, usesTls: boolean, list: string): GrpcAddres
   if (path !== undefined) return { text, isTls: secure === "s" || usesTls, target: { path } };
   const [, scheme, host, port] = HOST_AND_PORT.exec(text) ?? [];
   if (host === undefined || !(Number(port) > 0 && Number(port) < 65_536)) {
-    // A password may have a comma, so that `text` is only a part of it.
+    // A password may contain a comma, so `text` may have only a part of it. Then the whole list is shown, with the password hidden.
     const shown = hideCredentials(list.includes("@") ? list : text);
     throw usageError(`--endpoints "${shown}" is not an address such as 127.0.0.1:2379 or https://HOST:2379.`);
   }

@@ -15,7 +15,7 @@ import type { EndpointPool } from "./endpoint-pool";
 import { EndpointWatch, type EndpointWatchListener } from "./endpoint-watch";
 
 /** After these codes, a write may have taken effect. */
-const UNSURE: ReadonlySet<number> = new Set([
+const UNKNOWN_OUTCOME_CODES: ReadonlySet<number> = new Set([
   GrpcCode.CANCELLED,
   GrpcCode.UNKNOWN,
   GrpcCode.DEADLINE_EXCEEDED,
@@ -23,16 +23,16 @@ const UNSURE: ReadonlySet<number> = new Set([
   GrpcCode.UNAVAILABLE,
 ]);
 /** After these codes, the next call goes to another address. */
-const TRY_ELSEWHERE: ReadonlySet<number> = new Set([GrpcCode.UNAVAILABLE, GrpcCode.DEADLINE_EXCEEDED]);
+const FAILOVER_CODES: ReadonlySet<number> = new Set([GrpcCode.UNAVAILABLE, GrpcCode.DEADLINE_EXCEEDED]);
 
 const LEADER_NOT_NAMED =
   "none of --endpoints is the leader's: name all members, as `quorate members` lists them";
 
-type Answer = BatchAnswer & { readonly wasNotSent?: boolean };
+type CallResult = BatchAnswer & { readonly wasNotSent?: boolean };
 
-/** Answers the requests of a client, which are made for a broker, by gRPC calls to a client address. */
+/** A transport for the client library that sends its requests, which are addressed to NATS subjects, as gRPC calls to a client address. */
 export class EndpointTransport implements EndpointConnection {
-  /** The bytes of the response that the client has got last, for `-w protobuf`. */
+  /** The encoded bytes of the last response, for `-w protobuf`. */
   lastAnswer: Uint8Array = EMPTY_BYTES;
 
   constructor(private readonly pool: EndpointPool) {}
@@ -45,14 +45,14 @@ export class EndpointTransport implements EndpointConnection {
   ): void {
     const operation = subject.split(".").slice(2).join(".");
     const options = { timeoutMs, token: headers?.["Authorization"] };
-    void this.#answer(operation, payload, options).then(callback);
+    void this.#dispatch(operation, payload, options).then(callback);
   }
 
   openWatch(listener: EndpointWatchListener, login?: RequestLogin): EndpointWatch {
     return new EndpointWatch(listener, this.pool, login);
   }
 
-  async #answer(operation: string, payload: Uint8Array, options: CallOptions): Promise<RequestResult> {
+  async #dispatch(operation: string, payload: Uint8Array, options: CallOptions): Promise<RequestResult> {
     if (operation === "kv.batch") {
       const calls = decodeBatchRequest(payload).map(({ kind, bytes }) =>
         this.#call(grpcPathOf(batchOperation(kind)), bytes, options),
@@ -62,36 +62,36 @@ export class EndpointTransport implements EndpointConnection {
     }
     const name = operationAt(operation);
     if (name === undefined) {
-      return resultOf(
+      return toRequestResult(
         failed(GrpcCode.UNIMPLEMENTED, `${operation} is only served by a broker: give --nats-url`, false),
       );
     }
     const path = grpcPathOf(name);
-    const answer = await this.#call(path, payload, options);
-    const mustFindLeader = operation === "maintenance.moveleader" && isNotLeader(answer);
-    return resultOf(mustFindLeader ? await this.#callLeader(path, payload, options) : answer);
+    const result = await this.#call(path, payload, options);
+    const mustFindLeader = operation === "maintenance.moveleader" && isNotLeader(result);
+    return toRequestResult(mustFindLeader ? await this.#callLeader(path, payload, options) : result);
   }
 
-  async #call(path: string, request: Uint8Array, options: CallOptions, mayRepeat = true): Promise<Answer> {
+  async #call(path: string, request: Uint8Array, options: CallOptions, mayRetry = true): Promise<CallResult> {
     let connection: GrpcConnection;
     try {
       connection = await this.pool.connection();
     } catch (error) {
       return failed(GrpcCode.UNAVAILABLE, messageOf(error), false);
     }
-    const answer = await this.#callAt(connection, path, request, options);
-    if (!answer.ok && TRY_ELSEWHERE.has(answer.code)) this.pool.leave(connection);
-    return answer.wasNotSent === true && mayRepeat ? await this.#call(path, request, options, false) : answer;
+    const result = await this.#callAt(connection, path, request, options);
+    if (!result.ok && FAILOVER_CODES.has(result.code)) this.pool.leave(connection);
+    return result.wasNotSent === true && mayRetry ? await this.#call(path, request, options, false) : result;
   }
 
-  /** etcd's members take some requests only if they lead. */
-  async #callLeader(path: string, request: Uint8Array, options: CallOptions): Promise<Answer> {
+  /** Tries each address until the leader accepts the call. etcd's members accept some requests only if they are the leader. */
+  async #callLeader(path: string, request: Uint8Array, options: CallOptions): Promise<CallResult> {
     for (const address of this.pool.addresses) {
       const connection = await this.pool.open(address).catch(() => undefined);
       if (connection === undefined) continue;
       using opened = connection;
-      const answer = await this.#callAt(opened, path, request, options);
-      if (!isNotLeader(answer)) return answer;
+      const result = await this.#callAt(opened, path, request, options);
+      if (!isNotLeader(result)) return result;
     }
     return { ...failed(GrpcCode.FAILED_PRECONDITION, LEADER_NOT_NAMED, false), name: "not-leader" };
   }
@@ -101,17 +101,17 @@ export class EndpointTransport implements EndpointConnection {
     path: string,
     request: Uint8Array,
     options: CallOptions,
-  ): Promise<Answer> {
+  ): Promise<CallResult> {
     return new Promise((resolve) => {
       connection.call(path, request, options, (status, bytes) => {
         this.lastAnswer = bytes ?? EMPTY_BYTES;
-        resolve(answerOf(status, bytes));
+        resolve(toCallResult(status, bytes));
       });
     });
   }
 }
 
-function answerOf(
+function toCallResult(
   {
     code,
     message,
@@ -121,27 +121,27 @@ function answerOf(
     wasAnswered = false,
   }: GrpcStatus,
   bytes: Uint8Array | undefined,
-): Answer {
+): CallResult {
   // A stream that ends without a response is a success without content.
   if (code === 0) return { ok: true, bytes: bytes ?? EMPTY_BYTES };
   return {
-    ...failed(code, message, (UNSURE.has(code) || wasAnswered) && !wasNotSent && name !== "no-leader"),
+    ...failed(code, message, (UNKNOWN_OUTCOME_CODES.has(code) || wasAnswered) && !wasNotSent && name !== "no-leader"),
     name,
     details,
     wasNotSent,
   };
 }
 
-function isNotLeader(answer: Answer): boolean {
-  return !answer.ok && answer.name === "not-leader";
+function isNotLeader(result: CallResult): boolean {
+  return !result.ok && result.name === "not-leader";
 }
 
 function failed(code: number, message: string, unknownOutcome: boolean): BatchAnswer & { ok: false } {
   return { ok: false, code, message, unknownOutcome };
 }
 
-/** Converts a response to the form that gateways give it on a broker. */
-function resultOf(answer: BatchAnswer): RequestResult {
-  if (answer.ok) return { kind: "answer", payload: answer.bytes, headers: undefined };
-  return { kind: "answer", payload: EMPTY_BYTES, headers: serviceErrorHeaders(answer) };
+/** Converts a gRPC result to the form in which a gateway would send it through a broker. */
+function toRequestResult(result: BatchAnswer): RequestResult {
+  if (result.ok) return { kind: "answer", payload: result.bytes, headers: undefined };
+  return { kind: "answer", payload: EMPTY_BYTES, headers: serviceErrorHeaders(result) };
 }

@@ -35,47 +35,47 @@ type WatchItem = Parameters<WatchListener["receive"]>[0][number];
 export type WatchResponse = ReturnType<typeof etcdserverpb.WatchResponse.decode>;
 
 export interface EndpointWatchListener extends Omit<WatchListener, "receive" | "restored"> {
-  /** Leaves a member that knows no leader, if there is another address. */
+  /** If true, the watch moves away from a member that has no leader, provided there is another address. */
   readonly needsLeader?: boolean;
   readonly receive?: WatchListener["receive"];
-  /** Takes the place of `receive` for a listener that needs the server's own responses. */
+  /** An alternative to `receive`, for a listener that needs the server's raw responses. */
   readonly responded?: (response: WatchResponse, delivery: number) => void;
 }
 
 interface Watcher {
   readonly spec: WatcherSpec;
-  /** The first revision that it has not got. 0: only new events. */
+  /** The first revision that the watcher hasn't received yet. 0: only new events. */
   next: Revision;
 }
 
-/** A pause of the stream lets the server wait while this many bytes are not consumed. */
+/** The stream is paused, which makes the server wait, while this many bytes are not consumed. */
 const UNCONSUMED_BYTES_MAX = 1024 * 1024;
 
 /** What etcd puts before the text of an error in `cancel_reason`. */
-const GO_STATUS = /^rpc error: code = \w+ desc = /;
+const GO_STATUS_PREFIX = /^rpc error: code = \w+ desc = /;
 
-/** A watch stream at a client address. When it breaks, it is opened again, and goes on after the last event. */
+/** A gRPC watch stream to a client address. When it breaks, it is reopened, and resumes after the last event. */
 export class EndpointWatch implements WatchStream {
   readonly #watchers = new Map<WatcherNumber, Watcher>();
   /** The compacted watchers whose cancellation the server has yet to confirm. */
   readonly #canceling = new Set<WatcherNumber>();
   #stream: GrpcStream | undefined;
-  #created = 0;
-  #delivery = 0;
+  #lastWatcherNumber = 0;
+  #lastDelivery = 0;
   #unconsumed: { readonly delivery: number; readonly bytes: number }[] = [];
   readonly #backOff = new BackOff({ firstMs: 50, maxMs: 1000 });
   #timer: Timer | undefined;
   #isClosed = false;
   #session: LoginSession | undefined;
-  /** True after a new login, until the stream has worked. */
-  #hasRenewed = false;
-  /** True if the stream's watchers get all events of the store, because its server doesn't tell their progress reliably. */
+  /** True from a renewed login until the stream has delivered a response. It prevents an endless loop of logins. */
+  #hasRenewedLogin = false;
+  /** True if the watchers receive all events of the store and filter them here, because the server doesn't report progress reliably. */
   #isUnfiltered = false;
 
   constructor(
     private readonly listener: EndpointWatchListener,
     private readonly pool: EndpointPool,
-    /** `undefined`: there is no user. */
+    /** The user's login. `undefined` if there is no user. */
     private readonly login: RequestLogin | undefined,
   ) {
     void this.#open();
@@ -86,8 +86,8 @@ export class EndpointWatch implements WatchStream {
   }
 
   create(spec: WatcherSpec, next: Revision): WatcherNumber {
-    this.#created += 1;
-    const number = this.#created as WatcherNumber;
+    this.#lastWatcherNumber += 1;
+    const number = this.#lastWatcherNumber as WatcherNumber;
     const watcher = { spec, next };
     this.#watchers.set(number, watcher);
     this.#stream?.send(this.#createRequest(number, watcher));
@@ -100,7 +100,7 @@ export class EndpointWatch implements WatchStream {
   }
 
   consumed(delivery: number): void {
-    this.#unconsumed = this.#unconsumed.filter((one) => one.delivery > delivery);
+    this.#unconsumed = this.#unconsumed.filter((entry) => entry.delivery > delivery);
     if (!this.#isFull) this.#stream?.resume();
   }
 
@@ -114,14 +114,18 @@ export class EndpointWatch implements WatchStream {
     return this.#unconsumed.reduce((sum, { bytes }) => sum + bytes, 0) >= UNCONSUMED_BYTES_MAX;
   }
 
-  /** @param outdated The session that was refused, if a new login must come first. */
+  /**
+   * Opens the stream, and creates all watchers on it.
+   *
+   * @param outdated The session that was rejected, if a new login must come first.
+   */
   async #open(outdated?: LoginSession): Promise<void> {
     let connection: GrpcConnection;
     try {
       if (this.login !== undefined && (outdated !== undefined || !this.login.isReady))
         await this.login.renew(outdated ?? this.login.session);
       connection = await this.pool.connection();
-      // Asked for each stream, because members have different versions during an upgrade.
+      // The version is checked for each stream, because members have different versions during an upgrade.
       if (this.listener.needsReliableProgress === true && !this.#isClosed)
         this.#isUnfiltered = !(await hasReliableProgress(connection, this.login?.session?.token));
     } catch (error) {
@@ -134,7 +138,7 @@ export class EndpointWatch implements WatchStream {
         if (stream === this.#stream) this.#receive(message);
       },
       ended: (status) => {
-        if (stream === this.#stream) this.#ended(connection, status);
+        if (stream === this.#stream) this.#onStreamEnd(connection, status);
       },
     };
     const needsLeader = this.listener.needsLeader === true && this.pool.addresses.length > 1;
@@ -157,11 +161,11 @@ export class EndpointWatch implements WatchStream {
     this.#timer = startTimer(this.#backOff.next(), () => void this.#open());
   }
 
-  #ended(connection: GrpcConnection, status: GrpcStatus): void {
+  #onStreamEnd(connection: GrpcConnection, status: GrpcStatus): void {
     this.#stream = undefined;
     if (this.#isClosed) return;
     if (status.code !== 0 && status.code !== GrpcCode.UNAVAILABLE) return this.#fail(status);
-    // Other failures tell of a stop or an election, which pass soon.
+    // Only these two failures are reported. The others come from a shutdown or an election, which pass soon.
     if (status.name === "no-fanout" || status.name === "audit-log-behind") this.listener.interrupted?.();
     this.pool.leave(connection);
     this.#openLater();
@@ -171,16 +175,16 @@ export class EndpointWatch implements WatchStream {
     const message = `the watch was refused: ${refusal.message}`;
     const overQuota = quotaErrorOf(refusal, message);
     if (overQuota !== undefined) return this.#end(overQuota);
-    const failure = failureNamed(refusal.name, refusal.message.replace(GO_STATUS, ""));
+    const failure = failureNamed(refusal.name, refusal.message.replace(GO_STATUS_PREFIX, ""));
     const access = accessReasonOf(failure);
     if (access === undefined) return this.#end(new QuorateError("UNKNOWN", message, "definite", { failure }));
     if (access === "permission-denied" && this.#isUnfiltered)
       return this.#end(
         new AccessError(access, "PERMISSION_DENIED", `${message}. ${UNFILTERED_ADVICE}`, { failure }),
       );
-    if (this.#session === undefined || this.#hasRenewed || access === "permission-denied")
+    if (this.#session === undefined || this.#hasRenewedLogin || access === "permission-denied")
       return this.#end(new AccessError(access, "PERMISSION_DENIED", message, { failure }));
-    this.#hasRenewed = true;
+    this.#hasRenewedLogin = true;
     const refused = this.#stream;
     this.#stream = undefined;
     refused?.cancel();
@@ -205,16 +209,16 @@ export class EndpointWatch implements WatchStream {
       });
     }
     this.#backOff.reset();
-    this.#hasRenewed = false;
-    this.#delivery += 1;
-    this.#unconsumed.push({ delivery: this.#delivery, bytes: message.length });
+    this.#hasRenewedLogin = false;
+    this.#lastDelivery += 1;
+    this.#unconsumed.push({ delivery: this.#lastDelivery, bytes: message.length });
     if (this.#isFull) this.#stream?.pause();
-    const items = this.#itemsOf(response);
-    this.listener.receive?.(items, this.#delivery);
-    this.listener.responded?.(response, this.#delivery);
+    const items = this.#toItems(response);
+    this.listener.receive?.(items, this.#lastDelivery);
+    this.listener.responded?.(response, this.#lastDelivery);
   }
 
-  #itemsOf(response: WatchResponse): WatchItem[] {
+  #toItems(response: WatchResponse): WatchItem[] {
     const number = watcherOf(response);
     const revision = saturatingNumber(response.header?.revision ?? 0) as Revision;
     const watcher = this.#watchers.get(number);
@@ -233,7 +237,7 @@ export class EndpointWatch implements WatchStream {
     }
     const events = response.events ?? [];
     if (events.length === 0) {
-      // So a watcher of quiet keys can go on after a compaction.
+      // Advance the resume revision, so that a watcher of idle keys can resume after a compaction.
       if (watcher.spec.progressNotify === true)
         watcher.next = Math.max(watcher.next, revision + 1) as Revision;
       return [{ kind: "progress", revision, watchers: [number] }];
@@ -248,10 +252,7 @@ export class EndpointWatch implements WatchStream {
     return [{ kind: "events", watchers: [number], revision, next: watcher.next, events: encoded }];
   }
 
-  /**
-   * etcd keeps a compacted watcher in its stream until the client cancels it. That watcher never catches up, and etcd answers a progress
-   * request only if all watchers of the stream have caught up.
-   */
+  /** Cancels a compacted watcher. etcd keeps such a watcher in its stream until the client cancels it. That watcher never catches up, and etcd answers a progress request only if all watchers of the stream have caught up. */
   #cancel(number: WatcherNumber): void {
     this.#watchers.delete(number);
     this.#canceling.add(number);

@@ -1,6 +1,6 @@
 import { goBoolean } from "@quorate/member";
 
-/** etcdctl's flags that may stand before the command. True: the next word is the value, unless it follows "=". */
+/** etcdctl's flags that may come before the command. True: the flag takes a value, which is the next argument unless it follows "=". */
 const GLOBAL_FLAGS: ReadonlyMap<string, boolean> = new Map([
   ...["--endpoints", "--cacert", "--cert", "--key", "--dial-timeout", "--command-timeout"].map(
     (flag) => [flag, true] as const,
@@ -10,8 +10,8 @@ const GLOBAL_FLAGS: ReadonlyMap<string, boolean> = new Map([
   ...["--insecure-skip-tls-verify", "--insecure-transport", "--hex"].map((flag) => [flag, false] as const),
 ]);
 
-/** Commands whose next word is a command, too. */
-const GROUPS: ReadonlySet<string> = new Set([
+/** The commands that have subcommands. */
+const COMMAND_GROUPS: ReadonlySet<string> = new Set([
   ...["member", "lease", "alarm", "backup", "quota", "queue", "site", "witness"],
   ...["user", "role", "auth"],
 ]);
@@ -25,42 +25,39 @@ const SWITCHES: ReadonlySet<string> = new Set([
 /** The switch that is on unless it is turned off. */
 const ON_BY_DEFAULT = "--interactive";
 
-/**
- * Puts the words of a command line into the order that Quorate's commands need, for those who are used to etcdctl:
- * `--endpoints X member list` becomes `member list --endpoints X`, `--prefix=true` `--prefix`, and `-w=json` `-w json`.
- */
-export function etcdctlWords(words: readonly string[], switches: ReadonlySet<string> = SWITCHES): string[] {
-  const end = words.indexOf("--");
-  const own = (end < 0 ? words : words.slice(0, end)).reduce<string[]>(
-    (before, word) => withWord(before, word, switches),
+/** Normalizes a command line in etcdctl's style to the form that Quorate's parser needs: `--endpoints X member list` becomes `member list --endpoints X`, `--prefix=true` becomes `--prefix`, and `-w=json` becomes `-w json`. */
+export function etcdctlWords(args: readonly string[], switches: ReadonlySet<string> = SWITCHES): string[] {
+  const end = args.indexOf("--");
+  const normalized = (end < 0 ? args : args.slice(0, end)).reduce<string[]>(
+    (before, arg) => appendArg(before, arg, switches),
     [],
   );
-  const rest = end < 0 ? [] : words.slice(end);
-  const flags = leadingFlags(own);
-  const [name, next] = own.slice(flags);
-  if (flags === 0 || name === undefined) return [...own, ...rest];
-  const start = flags + (GROUPS.has(name) && next?.startsWith("-") === false ? 2 : 1);
-  return [...own.slice(flags, start), ...own.slice(0, flags), ...own.slice(start), ...rest];
+  const afterDashes = end < 0 ? [] : args.slice(end);
+  const flagCount = countLeadingFlags(normalized);
+  const [name, next] = normalized.slice(flagCount);
+  if (flagCount === 0 || name === undefined) return [...normalized, ...afterDashes];
+  const start = flagCount + (COMMAND_GROUPS.has(name) && next?.startsWith("-") === false ? 2 : 1);
+  return [...normalized.slice(flagCount, start), ...normalized.slice(0, flagCount), ...normalized.slice(start), ...afterDashes];
 }
 
-/** Returns how many words before the command are flags with their values; 0 if there is a flag that belongs to no command. */
-function leadingFlags(words: readonly string[]): number {
-  let at = 0;
-  while (words[at]?.startsWith("-") === true) {
-    const [, flag = "", value] = /^(-w(?=.)|[^=]+)(=?.*)$/s.exec(words[at]!) ?? [];
+/** Returns how many arguments before the command are global flags and their values. Returns 0 if one of the flags isn't a global one. */
+function countLeadingFlags(args: readonly string[]): number {
+  let index = 0;
+  while (args[index]?.startsWith("-") === true) {
+    const [, flag = "", value] = /^(-w(?=.)|[^=]+)(=?.*)$/s.exec(args[index]!) ?? [];
     const takesValue = GLOBAL_FLAGS.get(flag);
     if (takesValue === undefined) return 0;
-    at += takesValue && value === "" ? 2 : 1;
+    index += takesValue && value === "" ? 2 : 1;
   }
-  return at;
+  return index;
 }
 
-/** Adds a word to those before it. The last mention of a switch counts, as in Go. */
-function withWord(before: string[], word: string, switches: ReadonlySet<string>): string[] {
-  if (word.startsWith("-w=")) return [...before, "-w", word.slice(3)];
-  const [, flag = "", text = ""] = /^(--[a-z-]+)=(.*)$/s.exec(word) ?? [];
+/** Appends a normalized argument to those before it. The last mention of a switch wins, as in Go. */
+function appendArg(before: string[], arg: string, switches: ReadonlySet<string>): string[] {
+  if (arg.startsWith("-w=")) return [...before, "-w", arg.slice(3)];
+  const [, flag = "", text = ""] = /^(--[a-z-]+)=(.*)$/s.exec(arg) ?? [];
   const isOn = switches.has(flag) ? goBoolean(text) : undefined;
-  if (isOn === undefined) return [...before, word];
+  if (isOn === undefined) return [...before, arg];
   if (isOn) return [...before, flag];
   return [
     ...before.filter((other) => other !== flag),

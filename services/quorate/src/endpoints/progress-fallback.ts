@@ -1,9 +1,7 @@
 /**
- * A replay of past events ends when the server reports progress up to the current revision. Old releases of etcd can't be trusted with
- * that. Most answer a progress request at once, ahead of the events, so the history looks empty. Some never answer for a range without events.
+ * A replay of past events ends when the server reports progress up to the current revision. Old releases of etcd report that unreliably. Most answer a progress request at once, ahead of the events, so the history looks empty. Some never answer for a range without events.
  *
- * There, a watcher asks for all events of the store, and the client filters them. Every revision has an event, so the events themselves
- * show the progress. Waiting for a pause in the events would be cheaper, but a slow server would then shorten the history unnoticed.
+ * With such a server, a watcher requests all events of the store, and the client filters them. Every revision has an event, so the events themselves show the progress. Waiting for a pause in the events would be cheaper, but a slow server would then shorten the history unnoticed.
  */
 import { compareBytes, EMPTY_BYTES } from "@quorate/base";
 import type { WatchStream } from "@quorate/client/internal";
@@ -22,15 +20,15 @@ export const UNFILTERED_ADVICE =
   "Unless the server reports etcd 3.4.31, 3.5.13 or later, reading the history needs a user who may read all keys";
 
 const STATUS_TIMEOUT_MS = 5000;
-/** After these codes, the server may be of any version. Other errors are refusals, and the old releases tell their status to everybody. */
-const UNANSWERED: ReadonlySet<number> = new Set([
+/** After these codes, the server may be of any version. Any other error is a refusal, which shows that it isn't an old release, because those give their status to everybody. */
+const NO_RESPONSE_CODES: ReadonlySet<number> = new Set([
   GrpcCode.CANCELLED,
   GrpcCode.DEADLINE_EXCEEDED,
   GrpcCode.INTERNAL,
   GrpcCode.UNAVAILABLE,
 ]);
 
-/** Asks the server for its version. False if it doesn't answer, because the fallback is correct with every server. */
+/** Returns true if the server's version reports watch progress reliably. Returns false if it doesn't respond, because the fallback is correct with every server. */
 export async function hasReliableProgress(
   connection: Pick<GrpcConnection, "call">,
   token: string | undefined,
@@ -41,7 +39,7 @@ export async function hasReliableProgress(
       resolve([status.code, answer ?? EMPTY_BYTES]),
     );
   });
-  if (code !== 0) return !UNANSWERED.has(code);
+  if (code !== 0) return !NO_RESPONSE_CODES.has(code);
   const { version } = decodeMessage("StatusResponse", etcdserverpb.StatusResponse, bytes);
   const [major = 0, minor = 0, patch = 0] = version.split(".").map((part) => Number.parseInt(part, 10));
   if (major !== 3) return major > 3;

@@ -28,7 +28,7 @@ export interface Measured {
   readonly seconds: number;
   /** The seconds that each successful write took. */
   readonly times: readonly number[];
-  /** How often each error came. */
+  /** How often each error occurred. */
   readonly errors: ReadonlyMap<string, number>;
 }
 
@@ -88,37 +88,37 @@ async function check(
 async function write(
   client: QuorateClient,
   load: Load,
-  start: string,
+  keyPrefix: string,
   signal: AbortSignal,
 ): Promise<Measured> {
-  const times = [] as number[];
+  const latencies = [] as number[];
   const errors = new Map<string, number>();
   const beganAt = performance.now();
   let nextAt = beganAt;
   const writer = async (): Promise<void> => {
     while (nextAt < beganAt + DURATION_MS && !signal.aborted) {
-      // Writes that were missed are not made up for.
+      // A writer that has fallen behind doesn't try to catch up.
       nextAt = Math.max(nextAt + 1000 / load.writesPerSecond, performance.now());
       await pause(Math.max(0, nextAt - performance.now()));
       const sentAt = performance.now();
-      await client.put(start + randomBytes(8).toString("hex").padEnd(KEY_BYTES, "0"), VALUE).then(
-        () => times.push((performance.now() - sentAt) / 1000),
+      await client.put(keyPrefix + randomBytes(8).toString("hex").padEnd(KEY_BYTES, "0"), VALUE).then(
+        () => latencies.push((performance.now() - sentAt) / 1000),
         (error: unknown) => errors.set(messageOf(error), (errors.get(messageOf(error)) ?? 0) + 1),
       );
     }
   };
   await Promise.all(Array.from({ length: load.writers }, writer));
-  return { seconds: (performance.now() - beganAt) / 1000, times, errors };
+  return { seconds: (performance.now() - beganAt) / 1000, times: latencies, errors };
 }
 
-/** Returns etcdctl's lines. The last one is PASS or FAIL. */
-export function verdictOn({ seconds, times, errors }: Measured, writesPerSecond: number): string[] {
+/** Returns the result lines in etcdctl's format. The last one is PASS or FAIL. */
+export function verdictOn({ seconds, times: latencies, errors }: Measured, writesPerSecond: number): string[] {
   const meanOf = (values: readonly number[]): number =>
-    values.reduce((sum, one) => sum + one, 0) / (values.length || 1);
-  const rate = times.length / seconds;
-  const slowest = Math.max(0, maxOf(times));
-  const mean = meanOf(times);
-  const deviation = Math.sqrt(meanOf(times.map((time) => (time - mean) ** 2)));
+    values.reduce((sum, value) => sum + value, 0) / (values.length || 1);
+  const rate = latencies.length / seconds;
+  const slowest = Math.max(0, maxOf(latencies));
+  const mean = meanOf(latencies);
+  const deviation = Math.sqrt(meanOf(latencies.map((time) => (time - mean) ** 2)));
   const lines = [
     ...(errors.size > 0 ? ["FAIL: too many errors"] : []),
     ...Array.from(errors, ([text, count]) => `FAIL: ERROR(${text}) -> ${count}`),

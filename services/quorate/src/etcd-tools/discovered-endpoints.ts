@@ -10,7 +10,7 @@ export interface DiscoveryFlags {
   readonly insecureDiscovery?: string;
 }
 
-/** etcdctl would demand the domain in each certificate. To go on without that check would trust more than the user wants. */
+/** Rejects `--insecure-discovery=false`. With it, etcdctl requires the domain in each certificate. Continuing without that check would trust more than the user wants. */
 export function refuseSecureDiscovery({ discoverySrv, insecureDiscovery }: DiscoveryFlags): void {
   if (discoverySrv && !booleanOf("--insecure-discovery", insecureDiscovery || "true"))
     throw usageError(
@@ -19,19 +19,23 @@ export function refuseSecureDiscovery({ discoverySrv, insecureDiscovery }: Disco
     );
 }
 
-/** Returns a value for `--endpoints` from the SRV records of `--discovery-srv`. @throws {CommandError} */
+/**
+ * Returns a value for `--endpoints` from the SRV records of `--discovery-srv`.
+ *
+ * @throws {CommandError} There are no such records.
+ */
 export async function discoveredEndpoints(
   { discoverySrv, discoverySrvName }: DiscoveryFlags,
   lookUp: (name: string) => Promise<readonly SrvRecord[]> = searchSrv,
 ): Promise<string> {
-  const rest = `${discoverySrvName ? `-${discoverySrvName}` : ""}._tcp.${discoverySrv}`;
-  const services = { https: `_etcd-client-ssl${rest}`, http: `_etcd-client${rest}` };
-  const found = await Promise.all(
+  const suffix = `${discoverySrvName ? `-${discoverySrvName}` : ""}._tcp.${discoverySrv}`;
+  const services = { https: `_etcd-client-ssl${suffix}`, http: `_etcd-client${suffix}` };
+  const urlsByScheme = await Promise.all(
     Object.entries(services).map(async ([scheme, service]) =>
       (await lookUp(service).catch(() => [])).map(({ name, port }) => `${scheme}://${name}:${port}`),
     ),
   );
-  if (found.flat().length > 0) return found.flat().join();
+  if (urlsByScheme.flat().length > 0) return urlsByScheme.flat().join();
   throw new CommandError(`DNS gives no SRV records for ${Object.values(services).join(" or ")}.`);
 }
 

@@ -55,7 +55,7 @@ export function defragCommand(): Command {
 }
 
 export async function defragment(flags: MemberFlags): Promise<void> {
-  await askEach(
+  await callEachMember(
     flags,
     (text) => `defragment etcd member[${text}]`,
     async (endpoint, text) => {
@@ -72,13 +72,13 @@ function eachMemberCommand(name: string): Command {
 async function printHealth(flags: MemberFlags): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
   const access = await accessToMembers(flags);
-  const all = await Promise.all(access.addresses.map((address) => healthOf(address, access)));
-  if (format !== "simple") process.stdout.write(renderHealth(all, format));
-  else for (const one of all) process[one.error === "" ? "stdout" : "stderr"].write(healthLine(one));
-  if (all.some(({ error }) => error !== "")) throw new CommandError("unhealthy cluster");
+  const results = await Promise.all(access.addresses.map((address) => checkHealth(address, access)));
+  if (format !== "simple") process.stdout.write(renderHealth(results, format));
+  else for (const health of results) process[health.error === "" ? "stdout" : "stderr"].write(healthLine(health));
+  if (results.some(({ error }) => error !== "")) throw new CommandError("unhealthy cluster");
 }
 
-async function healthOf(address: GrpcAddress, access: EndpointAccess): Promise<Health> {
+async function checkHealth(address: GrpcAddress, access: EndpointAccess): Promise<Health> {
   const { RangeRequest, AlarmResponse, AlarmType } = etcdserverpb;
   const startedAt = performance.now();
   const result = (error: string): Health => ({
@@ -108,7 +108,7 @@ async function healthOf(address: GrpcAddress, access: EndpointAccess): Promise<H
 
 async function printStatuses(flags: MemberFlags): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
-  const all = await askEach(
+  const statuses = await callEachMember(
     flags,
     (text) => `get the status of endpoint ${text}`,
     async (endpoint) =>
@@ -118,14 +118,14 @@ async function printStatuses(flags: MemberFlags): Promise<void> {
         await endpoint.call(grpcPathOf("etcdserverpb.Maintenance/Status")),
       ),
   );
-  process.stdout.write(renderStatuses(all, format));
+  process.stdout.write(renderStatuses(statuses, format));
 }
 
 async function printHashes(flags: MemberFlags): Promise<void> {
   const { HashKVRequest, HashKVResponse } = etcdserverpb;
   const format = parseOutputFormat(flags.writeOut);
   const request = copyOf(HashKVRequest.encode({ revision: wholeNumber("--rev", flags.rev ?? "0") }).finish());
-  const all = await askEach(
+  const hashes = await callEachMember(
     flags,
     (text) => `get the hash of endpoint ${text}`,
     async (endpoint) =>
@@ -135,22 +135,22 @@ async function printHashes(flags: MemberFlags): Promise<void> {
         await endpoint.call(grpcPathOf("etcdserverpb.Maintenance/HashKV"), request),
       ),
   );
-  process.stdout.write(renderHashes(all, format));
+  process.stdout.write(renderHashes(hashes, format));
 }
 
-/** Asks one member after the other. A failure is printed and sets the exit code, and the other members are still asked. */
-async function askEach<T>(
+/** Calls one member after the other. A failure is printed and sets the exit code, but doesn't stop the calls to the other members. */
+async function callEachMember<T>(
   flags: MemberFlags,
   purpose: (text: string) => string,
-  ask: (endpoint: SingleEndpoint, text: string) => Promise<T>,
+  call: (endpoint: SingleEndpoint, text: string) => Promise<T>,
 ): Promise<Answered<T>[]> {
   const access = await accessToMembers(flags);
-  const all: Answered<T>[] = [];
+  const responses: Answered<T>[] = [];
   let hasFailed = false;
   for (const address of access.addresses) {
     try {
       using endpoint = await SingleEndpoint.open(address, access);
-      all.push({ endpoint: address.text, answer: await ask(endpoint, address.text) });
+      responses.push({ endpoint: address.text, answer: await call(endpoint, address.text) });
     } catch (error) {
       if (!(error instanceof EndpointError)) throw error;
       if (accessReasonOf(error.failure) === "wrong-password")
@@ -160,7 +160,7 @@ async function askEach<T>(
     }
   }
   if (hasFailed) process.exitCode = 1;
-  return all;
+  return responses;
 }
 
 async function accessToMembers({ cluster, ...flags }: MemberFlags): Promise<EndpointAccess> {

@@ -21,21 +21,21 @@ export interface Answered<T> {
 export function healthLine({ endpoint, tookMs, error }: Health): Uint8Array {
   return textLine(
     error === ""
-      ? `${endpoint} is healthy: successfully committed proposal: took = ${timeText(tookMs)}`
+      ? `${endpoint} is healthy: successfully committed proposal: took = ${goDurationText(tookMs)}`
       : `${endpoint} is unhealthy: failed to commit proposal: ${error}`,
   );
 }
 
-export function renderHealth(all: readonly Health[], format: Exclude<OutputFormat, "simple">): Uint8Array {
-  const shown = all.map(({ endpoint, tookMs, error }) => ({
+export function renderHealth(results: readonly Health[], format: Exclude<OutputFormat, "simple">): Uint8Array {
+  const shown = results.map(({ endpoint, tookMs, error }) => ({
     endpoint,
     health: error === "",
-    took: timeText(tookMs),
+    took: goDurationText(tookMs),
     error,
   }));
   switch (format) {
     case "json":
-      return jsonLine(shown.map((one) => ({ ...one, error: one.error || undefined })));
+      return jsonLine(shown.map((row) => ({ ...row, error: row.error || undefined })));
     case "fields":
       return Buffer.concat(
         shown.flatMap(({ endpoint, health, took, error }) => [
@@ -49,7 +49,7 @@ export function renderHealth(all: readonly Health[], format: Exclude<OutputForma
     case "table":
       return renderRows(
         ["ENDPOINT", "HEALTH", "TOOK", "ERROR"],
-        shown.map((one) => Object.values(one)),
+        shown.map((row) => Object.values(row)),
         format,
       );
   }
@@ -61,10 +61,10 @@ const STATUS_HEAD = [
 ];
 
 export function renderStatuses(
-  all: readonly Answered<etcdserverpb.StatusResponse>[],
+  statuses: readonly Answered<etcdserverpb.StatusResponse>[],
   format: OutputFormat,
 ): Uint8Array {
-  const shown = all.map(({ endpoint, answer }) => ({
+  const shown = statuses.map(({ endpoint, answer }) => ({
     endpoint,
     header: responseHeader(answer),
     version: answer.version,
@@ -81,43 +81,43 @@ export function renderStatuses(
   }));
   if (format === "json")
     return jsonLine(
-      shown.map(({ endpoint, header, ...rest }) => ({
+      shown.map(({ endpoint, header, ...fields }) => ({
         Endpoint: endpoint,
-        Status: withoutZeros({ header: headerJson(header), ...rest }),
+        Status: withoutZeros({ header: headerJson(header), ...fields }),
       })),
     );
   if (format === "fields")
     return Buffer.concat(
-      shown.flatMap((one) => [
+      shown.flatMap((status) => [
         fieldLines([
-          ...headerFields(one.header),
-          ["Version", one.version],
-          ["DBSize", one.dbSize],
-          ["Leader", one.leader],
-          ["IsLearner", one.isLearner],
-          ["RaftIndex", one.raftIndex],
-          ["RaftTerm", one.raftTerm],
-          ["RaftAppliedIndex", one.raftAppliedIndex],
+          ...headerFields(status.header),
+          ["Version", status.version],
+          ["DBSize", status.dbSize],
+          ["Leader", status.leader],
+          ["IsLearner", status.isLearner],
+          ["RaftIndex", status.raftIndex],
+          ["RaftTerm", status.raftTerm],
+          ["RaftAppliedIndex", status.raftAppliedIndex],
         ]),
-        textLine(`"Errors" : [${one.errors.join(" ")}]`),
-        fieldLines([["Endpoint", one.endpoint]]),
+        textLine(`"Errors" : [${status.errors.join(" ")}]`),
+        fieldLines([["Endpoint", status.endpoint]]),
         textLine(""),
       ]),
     );
-  const rows = shown.map(({ header: { memberId }, ...one }) => [
-    ...[one.endpoint, hexId(memberId), one.version, sizeText(one.dbSize), one.leader === memberId],
-    ...[one.isLearner, one.raftTerm, one.raftIndex, one.raftAppliedIndex, one.errors.join(", ")],
+  const rows = shown.map(({ header: { memberId }, ...status }) => [
+    ...[status.endpoint, hexId(memberId), status.version, sizeText(status.dbSize), status.leader === memberId],
+    ...[status.isLearner, status.raftTerm, status.raftIndex, status.raftAppliedIndex, status.errors.join(", ")],
   ]);
   return renderRows(STATUS_HEAD, rows, format);
 }
 
 export function renderHashes(
-  all: readonly Answered<etcdserverpb.HashKVResponse>[],
+  hashes: readonly Answered<etcdserverpb.HashKVResponse>[],
   format: OutputFormat,
 ): Uint8Array {
   if (format === "json")
     return jsonLine(
-      all.map(({ endpoint, answer }) => ({
+      hashes.map(({ endpoint, answer }) => ({
         Endpoint: endpoint,
         HashKV: withoutZeros({
           header: headerJson(responseHeader(answer)),
@@ -129,19 +129,19 @@ export function renderHashes(
     );
   if (format === "fields")
     return Buffer.concat(
-      all.flatMap(({ endpoint, answer }) => [
+      hashes.flatMap(({ endpoint, answer }) => [
         fieldLines([...headerFields(responseHeader(answer)), ["Endpoint", endpoint], ["Hash", answer.hash]]),
         textLine(""),
       ]),
     );
   return renderRows(
     ["ENDPOINT", "HASH"],
-    all.map(({ endpoint, answer }) => [endpoint, answer.hash]),
+    hashes.map(({ endpoint, answer }) => [endpoint, answer.hash]),
     format,
   );
 }
 
-function timeText(milliseconds: number): string {
-  const [amount, unit] = milliseconds < 1000 ? [milliseconds, "ms"] : [milliseconds / 1000, "s"];
-  return `${Number(amount.toFixed(6))}${unit}`;
+function goDurationText(milliseconds: number): string {
+  if (milliseconds < 1000) return `${Number(milliseconds.toFixed(6))}ms`;
+  return `${Number((milliseconds / 1000).toFixed(6))}s`;
 }

@@ -7,11 +7,11 @@ export interface EtcdctlFlags extends OutputFlags {
 }
 
 const DEFAULT_ENDPOINT = "127.0.0.1:2379";
-const FOR_A_BROKER = /^--(?:nats-url|cluster|data-dir|broker-.*|timeout)$/;
-/** etcdctl's flags for all commands that have no effect on most. */
-const TOLERATED = ["--debug", "--hex", "--keepalive-time <time>", "--keepalive-timeout <time>"];
-/** etcdctl's flags for all commands that `quorate` doesn't have. */
-const FURTHER = {
+const BROKER_ONLY_FLAG = /^--(?:nats-url|cluster|data-dir|broker-.*|timeout)$/;
+/** etcdctl's global flags that are accepted, but have no effect on most commands. */
+const TOLERATED_FLAGS = ["--debug", "--hex", "--keepalive-time <time>", "--keepalive-timeout <time>"];
+/** etcdctl's global flags that `quorate` doesn't have. */
+const ETCDCTL_ONLY_FLAGS = {
   "--max-request-bytes <bytes>": "largest request that is sent (0: the server decides)",
   "--max-recv-bytes <bytes>": "largest answer that is taken (0: no limit)",
   "-d, --discovery-srv <domain>": "find the client addresses in the SRV records of this domain",
@@ -19,25 +19,25 @@ const FURTHER = {
   "--insecure-discovery [boolean]": "trust these records; only true is supported",
 };
 
-/** Returns the commands below `command` that have none below them. */
+/** Returns the leaf commands below `command`: those without subcommands. */
 export function leavesOf(command: Command): Command[] {
   return command.commands.length === 0 ? [command] : command.commands.flatMap(leavesOf);
 }
 
 /** Gives a command the flags that all commands of etcdctl have. */
 export function addEtcdctlFlags(command: Command): void {
-  const shared = clusterCommand("").options.filter(({ long = "" }) => !FOR_A_BROKER.test(long));
-  const further = Object.entries(FURTHER).map(([flags, description]) => {
+  const shared = clusterCommand("").options.filter(({ long = "" }) => !BROKER_ONLY_FLAG.test(long));
+  const etcdctlOnly = Object.entries(ETCDCTL_ONLY_FLAGS).map(([flags, description]) => {
     const option = new Option(flags, description);
     return option.env(`ETCDCTL_${option.name().toUpperCase().replaceAll("-", "_")}`);
   });
-  for (const option of [...shared, ...further, ...TOLERATED.map((flags) => new Option(flags).hideHelp())])
+  for (const option of [...shared, ...etcdctlOnly, ...TOLERATED_FLAGS.map((flags) => new Option(flags).hideHelp())])
     if (!command.options.some(({ long }) => long === option.long)) command.addOption(option);
   // The flag may be repeated.
   command.options
     .find(({ long }) => long === "--endpoints")!
-    .argParser((more: string, before: string | undefined) =>
-      before === undefined ? more : `${before},${more}`,
+    .argParser((value: string, before: string | undefined) =>
+      before === undefined ? value : `${before},${value}`,
     );
 }
 
@@ -46,12 +46,12 @@ export async function findEndpoints(command: Command): Promise<void> {
   const flags = command.opts<OutputFlags & DiscoveryFlags>();
   if (flags.natsUrl !== undefined) return;
   refuseSecureDiscovery(flags);
-  const named = flags.endpoints ?? (process.env.ETCDCTL_ENDPOINTS || undefined);
-  // A domain in a variable doesn't lead a command away from the addresses that it was given.
-  const asksDns =
-    flags.discoverySrv && (named === undefined || command.getOptionValueSource("discoverySrv") === "cli");
+  const explicitEndpoints = flags.endpoints ?? (process.env.ETCDCTL_ENDPOINTS || undefined);
+  // A discovery domain from an environment variable doesn't override explicit addresses.
+  const usesDns =
+    flags.discoverySrv && (explicitEndpoints === undefined || command.getOptionValueSource("discoverySrv") === "cli");
   command.setOptionValue(
     "endpoints",
-    asksDns ? await discoveredEndpoints(flags) : (named ?? DEFAULT_ENDPOINT),
+    usesDns ? await discoveredEndpoints(flags) : (explicitEndpoints ?? DEFAULT_ENDPOINT),
   );
 }

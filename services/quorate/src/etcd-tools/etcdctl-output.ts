@@ -30,13 +30,13 @@ export function renderRows(
 ): Uint8Array {
   const texts = rows.map((row) => row.map((cell) => printable(String(cell))));
   if (format === "simple") return textLines(texts.map((row) => row.join(", ")));
-  const widths = head.map((title, at) =>
-    texts.reduce((most, row) => Math.max(most, row[at]!.length), title.length),
+  const widths = head.map((title, column) =>
+    texts.reduce((widest, row) => Math.max(widest, row[column]!.length), title.length),
   );
   const rule = `+${widths.map((width) => "-".repeat(width + 2)).join("+")}+`;
   const line = (cells: readonly string[]): string =>
-    `| ${cells.map((cell, at) => cell.padStart(widths[at]!)).join(" | ")} |`;
-  const centred = head.map((title, at) => title.padEnd(Math.ceil((widths[at]! + title.length) / 2)));
+    `| ${cells.map((cell, column) => cell.padStart(widths[column]!)).join(" | ")} |`;
+  const centred = head.map((title, column) => title.padEnd(Math.ceil((widths[column]! + title.length) / 2)));
   return textLines([rule, line(centred), rule, ...texts.map(line), rule]);
 }
 
@@ -60,8 +60,8 @@ export function renderSnapshotStatus(status: SnapshotStatus, format: OutputForma
   return renderRows(["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE"], [row], format);
 }
 
-export function renderFileHash(found: FileHash, format: OutputFormat): Uint8Array {
-  const { hash, hashRevision, compactRevision } = found;
+export function renderFileHash(fileHash: FileHash, format: OutputFormat): Uint8Array {
+  const { hash, hashRevision, compactRevision } = fileHash;
   if (format === "json") return jsonLine({ hash, hashRevision, compactRevision });
   const fields = { Hash: hash, "Hash revision": hashRevision, "Compact revision": compactRevision };
   if (format === "fields") return fieldLines(Object.entries(fields));
@@ -112,7 +112,7 @@ function renderMembersInHex(
   });
 }
 
-/** Start scripts run these lines in a shell, so advice goes to standard error. A raft-node doesn't read etcd's variables. */
+/** Formats the result of `member add` as etcdctl does. Start scripts run these lines in a shell, so advice goes to standard error. A raft-node doesn't read etcd's variables, and gets Quorate's format. */
 export function renderEtcdctlAddition(name: string, added: NamedAddition, format: OutputFormat): Uint8Array {
   const isThroughBroker = added.cluster !== undefined;
   if (format !== "simple" || isThroughBroker || areRaftNodes(added.members))

@@ -19,8 +19,12 @@ interface Flags extends WatchFlags {
   readonly progressNotify?: boolean;
 }
 
-/** `etcdctl watch`. @param given The whole command line, because the parser doesn't tell where `--` stood. */
-export function etcdctlWatchCommand(given: readonly string[]): Command {
+/**
+ * Builds `etcdctl watch`.
+ *
+ * @param argv The whole command line, because the parser doesn't report where `--` was.
+ */
+export function etcdctlWatchCommand(argv: readonly string[]): Command {
   return watchOptions(hexOption(clusterCommand("watch")))
     .description("print changes of a key or a range of keys as they happen, and run a command for each")
     .usage("[options] <key> [range-end] [-- command...]")
@@ -28,13 +32,13 @@ export function etcdctlWatchCommand(given: readonly string[]): Command {
     .addOption(new Option("--no-interactive").hideHelp())
     .action(async (flags: Flags, { args }: Command) => {
       const render = responseRenderer(flags);
-      const order = flags.interactive === true ? undefined : orderOf(args, given, flags);
-      if (flags.endpoints === undefined) return await watchThroughBroker(order, flags);
+      const request = flags.interactive === true ? undefined : parseWatchRequest(args, argv, flags);
+      if (flags.endpoints === undefined) return await watchThroughBroker(request, flags);
       await withClient(flags, async (client, { transport }) => {
         await requireReachable(client);
         using watch = new PrintedWatch(transport!, client.watchLogin(), render);
-        if (order === undefined) return await Promise.race([watch.failure, takeOrders(watch)]);
-        await Promise.race([watch.failure, watch.add(order)]);
+        if (request === undefined) return await Promise.race([watch.failure, runInteractively(watch)]);
+        await Promise.race([watch.failure, watch.add(request)]);
         throw new CommandError("watch is canceled by the server", ToolExit.INTERRUPTED);
       });
     });
@@ -48,15 +52,21 @@ function watchOptions(command: Command): Command {
     .option("--progress-notify", "print the revision from time to time, while nothing changes");
 }
 
-/** @param args Those of the `given` words that are no flags. @throws {CommandError} */
-function orderOf(args: readonly string[], given: readonly string[], flags: Flags): WatchOrder {
+/**
+ * Parses the arguments of a watch.
+ *
+ * @param args The positional arguments in `argv`.
+ * @throws {CommandError} There is no key, or too many.
+ */
+function parseWatchRequest(args: readonly string[], argv: readonly string[], flags: Flags): WatchOrder {
   const { ETCDCTL_WATCH_KEY: presetKey, ETCDCTL_WATCH_RANGE_END: presetEnd } = process.env;
-  const dashes = args.length - (given.includes("--") ? given.length - given.indexOf("--") - 1 : 0);
-  const before = args.slice(0, dashes);
-  const after = args.slice(dashes);
-  const named = before.length > 0 || !presetKey ? before : [presetKey, ...(presetEnd ? [presetEnd] : [])];
+  const countAfterDashes = argv.includes("--") ? argv.length - argv.indexOf("--") - 1 : 0;
+  const before = args.slice(0, args.length - countAfterDashes);
+  const after = args.slice(args.length - countAfterDashes);
+  const keyArgs = before.length > 0 || !presetKey ? before : [presetKey, ...(presetEnd ? [presetEnd] : [])];
   // Without a key before it, `--` protects a key that begins with a dash.
-  const [keys, command] = named.length === 0 ? [after, []] : [named, after];
+  const keys = keyArgs.length === 0 ? after : keyArgs;
+  const command = keyArgs.length === 0 ? [] : after;
   const [key, end, surplus] = keys.map(wordBytes);
   if (key === undefined || surplus !== undefined)
     throw usageError("watch takes a key, and perhaps the end of a range. A command stands after --.");
@@ -69,19 +79,19 @@ function orderOf(args: readonly string[], given: readonly string[], flags: Flags
   };
 }
 
-function watchThroughBroker(order: WatchOrder | undefined, flags: Flags): Promise<void> {
-  if (order === undefined || order.command.length > 0 || order.progressNotify)
+function watchThroughBroker(request: WatchOrder | undefined, flags: Flags): Promise<void> {
+  if (request === undefined || request.command.length > 0 || request.progressNotify)
     throw usageError("A command, --interactive and --progress-notify need --endpoints.");
-  return printEvents(order.range, flags);
+  return printEvents(request.range, flags);
 }
 
-/** As in etcdctl, an invalid line is only reported, and the end of the input is a failure. */
-async function takeOrders(watch: PrintedWatch): Promise<never> {
+/** Reads `watch` and `progress` commands from standard input. As in etcdctl, an invalid line is only reported, and the end of the input is a failure. */
+async function runInteractively(watch: PrintedWatch): Promise<never> {
   for await (const line of inputLines()) {
     try {
-      const [verb, ...rest] = etcdctlWords(words(line));
+      const [verb, ...args] = etcdctlWords(words(line));
       if (verb === "progress") watch.progress();
-      else if (verb === "watch") void watch.add(orderOfLine(rest));
+      else if (verb === "watch") void watch.add(parseWatchLine(args));
       else if (verb !== undefined) throw usageError("only watch and progress are supported");
     } catch (error) {
       if (!(error instanceof CommandError || error instanceof CommanderError)) throw error;
@@ -91,10 +101,10 @@ async function takeOrders(watch: PrintedWatch): Promise<never> {
   throw usageError("error reading watch request line: EOF", ToolExit.INVALID_INPUT);
 }
 
-function orderOfLine(given: readonly string[]): WatchOrder {
+function parseWatchLine(argv: readonly string[]): WatchOrder {
   const parsed = watchOptions(new Command("watch"))
     .exitOverride()
     .configureOutput({ outputError: () => undefined })
-    .parse(given, { from: "user" });
-  return orderOf(parsed.args, given, parsed.opts());
+    .parse(argv, { from: "user" });
+  return parseWatchRequest(parsed.args, argv, parsed.opts());
 }

@@ -41,7 +41,7 @@ const RETRY_MS = 500;
 
 export function makeMirrorCommand(): Command {
   const noDestPrefix = new Option("--no-dest-prefix", "remove --prefix from the keys");
-  noDestPrefix.negate = false; // it is a switch of its own, beside --dest-prefix
+  noDestPrefix.negate = false; // it is a separate switch, not the negation of --dest-prefix
   return new Command("make-mirror")
     .description("copy keys to another cluster, and then each change; without leases and revisions")
     .argument("<destination>", "client address of the other cluster")
@@ -59,7 +59,7 @@ export function makeMirrorCommand(): Command {
     .action(async (destination: string, flags: MirrorFlags) => {
       if (flags.noDestPrefix === true && flags.destPrefix?.length)
         throw usageError("--dest-prefix and --no-dest-prefix exclude one another.");
-      const destinationFlags = await destinationOf(destination, flags);
+      const destinationFlags = await destinationFlagsOf(destination, flags);
       let isConnected = false;
       const mirrorTo = (target: QuorateClient): Promise<void> => {
         isConnected = true;
@@ -67,21 +67,21 @@ export function makeMirrorCommand(): Command {
           new Mirror(source, target, flags).run(transport!),
         );
       };
-      // The variables have the login of the source, which the destination must not get.
+      // An empty environment is passed, because the variables have the login of the source, which the destination must not get.
       await withEndpoints(destinationFlags, mirrorTo, {}).catch((error: unknown) => {
         throw isConnected ? error : destinationError(error);
       });
     });
 }
 
-async function destinationOf(endpoints: string, flags: MirrorFlags): Promise<EtcdctlFlags> {
+async function destinationFlagsOf(endpoints: string, flags: MirrorFlags): Promise<EtcdctlFlags> {
   let password = flags.destPassword;
   if (flags.destUser && !flags.destUser.includes(":") && !password) {
-    // The usual question remembers its response by the user's name, and both clusters may have a root.
+    // The usual prompt caches the password by user name, and both clusters may have a user root. So prompt separately.
     password = await withTerminal((terminal) => terminal.askSecret("Destination Password: "));
     if (!password) throw usageError("The password for the destination is missing. Give --dest-password.");
   }
-  const given = Object.entries({
+  const entries = Object.entries({
     cacert: flags.destCacert,
     cert: flags.destCert,
     key: flags.destKey,
@@ -91,10 +91,10 @@ async function destinationOf(endpoints: string, flags: MirrorFlags): Promise<Etc
     dialTimeout: flags.dialTimeout,
     commandTimeout: flags.commandTimeout,
   });
-  return { ...Object.fromEntries(given.filter(([, value]) => value)), endpoints };
+  return { ...Object.fromEntries(entries.filter(([, value]) => value)), endpoints };
 }
 
-/** The texts of a connection name the flags of the source. */
+/** Wraps an error of the destination. Connection errors name the source's flags, so these are rewritten to the `--dest-` ones. */
 function destinationError(cause: unknown): CommandError {
   const text = messageOf(cause)
     .replace(/--(?=cacert|cert|key|user|password|insecure)/g, "--dest-")
@@ -102,47 +102,45 @@ function destinationError(cause: unknown): CommandError {
   return new CommandError(`The destination has failed: ${text}`, 1, { cause });
 }
 
-/** Waits for a destination that is away. A write with an unknown outcome ends the mirror, because it might still undo a later one. */
-async function written(write: () => Promise<unknown>): Promise<unknown> {
+/** Runs a write, and retries it while the destination is unavailable. A write with an unknown outcome stops the mirror, because it might still overwrite a later one. */
+async function writeWithRetries(write: () => Promise<unknown>): Promise<unknown> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       return await write();
     } catch (error) {
-      const isAway =
+      const isUnavailable =
         error instanceof QuorateError && error.code === "UNAVAILABLE" && error.outcome === "definite";
-      if (!isAway) throw destinationError(error);
+      if (!isUnavailable) throw destinationError(error);
       if (attempt === 1) printWarning("the destination doesn't take writes, so the mirror waits for it");
       await pause(RETRY_MS);
     }
   }
 }
 
+/** Copies the keys of a prefix to another cluster, and then every change of them. */
 class Mirror {
-  readonly #from: Uint8Array;
-  readonly #to: Uint8Array;
+  readonly #sourcePrefix: Uint8Array;
+  readonly #destinationPrefix: Uint8Array;
   readonly #range: KeyRange;
   readonly #firstRevision: number;
   readonly #operationsMax: number;
-  #copied = 0;
+  #copiedCount = 0;
 
   constructor(
     private readonly source: QuorateClient,
     private readonly target: QuorateClient,
     flags: MirrorFlags,
   ) {
-    this.#from = flags.prefix ?? EMPTY_BYTES;
-    this.#to = flags.destPrefix?.length
-      ? flags.destPrefix
-      : flags.noDestPrefix === true
-        ? EMPTY_BYTES
-        : this.#from;
-    this.#range = prefix(this.#from);
+    this.#sourcePrefix = flags.prefix ?? EMPTY_BYTES;
+    const defaultPrefix = flags.noDestPrefix === true ? EMPTY_BYTES : this.#sourcePrefix;
+    this.#destinationPrefix = flags.destPrefix?.length ? flags.destPrefix : defaultPrefix;
+    this.#range = prefix(this.#sourcePrefix);
     this.#firstRevision = wholeNumber("--rev", flags.rev);
     this.#operationsMax = wholeNumber("--max-txn-ops", flags.maxTxnOps, { min: 1 });
   }
 
   async run(transport: EndpointTransport): Promise<void> {
-    using _reports = setInterval(() => process.stdout.write(`${this.#copied}\n`), REPORT_MS);
+    using _reports = setInterval(() => process.stdout.write(`${this.#copiedCount}\n`), REPORT_MS);
     const next = this.#firstRevision > 1 ? this.#firstRevision : (await this.#copyKeys()) + 1;
     using stream = new WatchResponses(transport, this.source.watchLogin(), (response) =>
       this.#copyChanges(response),
@@ -151,40 +149,44 @@ class Mirror {
     await stream.failure;
   }
 
-  /** @returns The revision of the copy. */
+  /**
+   * Copies the current keys, and returns the revision of the copy.
+   *
+   * @returns The revision of the copy.
+   */
   async #copyKeys(): Promise<number> {
     let revision = 0;
     for await (const page of keyPages(this.source, this.#range, 0)) {
       await forEachConcurrently(page.keyValues, async ({ key, value }) => {
-        await written(() => this.target.put(this.#renamed(key), value));
-        this.#copied += 1;
+        await writeWithRetries(() => this.target.put(this.#destinationKey(key), value));
+        this.#copiedCount += 1;
       });
       ({ revision } = page);
     }
     return revision;
   }
 
-  /** A response has whole revisions, and each becomes a transaction. */
+  /** Copies the events of a watch response. It has only complete revisions, and each becomes one transaction. */
   async #copyChanges(response: WatchResponse): Promise<void> {
     if (response.canceled) throw new CommandError("etcdserver: mvcc: required revision has been compacted");
     const events = response.events.map(eventOf);
     let operations: Operation[] = [];
-    for (const [at, { type, revision, keyValue }] of events.entries()) {
-      const key = this.#renamed(keyValue.key);
+    for (const [index, { type, revision, keyValue }] of events.entries()) {
+      const key = this.#destinationKey(keyValue.key);
       operations.push(type === "put" ? operation.put(key, keyValue.value) : operation.delete(key));
-      if (events[at + 1]?.revision === revision && operations.length < this.#operationsMax) continue;
-      await written(() =>
+      if (events[index + 1]?.revision === revision && operations.length < this.#operationsMax) continue;
+      await writeWithRetries(() =>
         this.target
           .txn()
           .then(...operations)
           .commit(),
       );
-      this.#copied += operations.length;
+      this.#copiedCount += operations.length;
       operations = [];
     }
   }
 
-  #renamed(key: Uint8Array): Uint8Array {
-    return Buffer.concat([this.#to, key.subarray(this.#from.length)]);
+  #destinationKey(key: Uint8Array): Uint8Array {
+    return Buffer.concat([this.#destinationPrefix, key.subarray(this.#sourcePrefix.length)]);
   }
 }

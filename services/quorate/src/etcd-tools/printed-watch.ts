@@ -16,7 +16,7 @@ import { CommandError } from "../terminal/command-error";
 import { WatchResponses, type WatchedKeys } from "./watch-responses";
 
 export interface WatchOrder extends WatchedKeys {
-  /** Runs for each event. Empty: none. */
+  /** The command to run for each event. Empty: none. */
   readonly command: readonly string[];
 }
 
@@ -33,7 +33,7 @@ export class PrintedWatch implements Disposable {
   readonly failure: Promise<never>;
   readonly #stream: WatchResponses;
   readonly #watchers = new Map<number, Watcher>();
-  /** Watchers that the server has yet to confirm. A request for progress would overtake them. */
+  /** The watchers that the server has yet to confirm. A progress request would overtake them, so it waits for them. */
   readonly #starting = new Set<number>();
   #wantsProgress = false;
 
@@ -68,20 +68,24 @@ export class PrintedWatch implements Disposable {
     if (this.#starting.delete(number) && this.#wantsProgress) this.progress();
     if (created && !canceled) return;
     const { revision } = responseHeader(response);
-    for (const [own, watcher] of this.#watchers) {
+    for (const [watcherNumber, watcher] of this.#watchers) {
       // The id -1 stands for all watchers.
-      if (number !== own && number !== -1) continue;
+      if (number !== watcherNumber && number !== -1) continue;
       if (canceled)
         process.stderr.write("watch was canceled (etcdserver: mvcc: required revision has been compacted)\n");
       else if (events.length === 0) process.stdout.write(`progress notify: ${revision}\n`);
       await new Promise((written) => process.stdout.write(this.render(response), written));
-      for (const event of events) await runFor(eventOf(event), revision, watcher.command);
-      if (canceled && this.#watchers.delete(own)) watcher.canceled();
+      for (const event of events) await runEventCommand(eventOf(event), revision, watcher.command);
+      if (canceled && this.#watchers.delete(watcherNumber)) watcher.canceled();
     }
   }
 }
 
-/** @throws {CommandError} The format is unknown. */
+/**
+ * Returns the function that formats watch responses for `-w`.
+ *
+ * @throws {CommandError} The format is unknown.
+ */
 export function responseRenderer(flags: WatchFlags): ResponseRenderer {
   if (flags.writeOut === "protobuf")
     return ({ header = null, events, canceled, compactRevision }) =>
@@ -91,13 +95,13 @@ export function responseRenderer(flags: WatchFlags): ResponseRenderer {
         ...(canceled && { canceled, compactRevision }),
       }).finish();
   const format = parseOutputFormat(flags.writeOut);
-  const shown = resultEscaper(flags, format);
+  const escapeResult = resultEscaper(flags, format);
   return (response) => {
     const header = responseHeader(response);
     const events = response.events.map(eventOf);
     if (format === "fields")
       return Buffer.concat([fieldLines(headerFields(header)), ...events.map(eventFieldLines)]);
-    if (format !== "json") return Buffer.concat(events.map((event) => renderEvent(shown(event), format)));
+    if (format !== "json") return Buffer.concat(events.map((event) => renderEvent(escapeResult(event), format)));
     return jsonLine({
       Header: headerJson(header),
       Events: events.map(eventJson),
@@ -108,8 +112,12 @@ export function responseRenderer(flags: WatchFlags): ResponseRenderer {
   };
 }
 
-/** The variables have Go's quotes, as in etcdctl. @throws {CommandError} The command fails, which ends the watch. */
-async function runFor(
+/**
+ * Runs the watch's command for one event. The variables are quoted as in Go, as etcdctl does.
+ *
+ * @throws {CommandError} The command fails, which ends the watch.
+ */
+async function runEventCommand(
   { type, keyValue }: WatchEvent,
   revision: number,
   [program, ...args]: readonly string[],

@@ -32,26 +32,26 @@ export async function writeRestoredFolder(
   const wal = resolve(walDir || join(member, "wal"));
   for (const path of [wal, `${wal}.tmp`])
     if (existsSync(path)) throw new CommandError(`wal-dir "${path}" exists. Choose another --wal-dir.`);
-  const made: string[] = [];
+  const createdDirectories: string[] = [];
   try {
     for (const folder of [join(member, "snap"), `${wal}.tmp`]) {
       const topmost = mkdirSync(folder, { recursive: true, mode: 0o700 }) ?? folder;
-      made.push(topmost);
-      for (let one = folder; one !== dirname(topmost); one = dirname(one)) syncDirectory(dirname(one));
+      createdDirectories.push(topmost);
+      for (let created = folder; created !== dirname(topmost); created = dirname(created)) syncDirectory(dirname(created));
     }
     if (keepRevisions === true) {
       writeFileSync(join(member, KEEP_REVISIONS_FILE), "", { mode: 0o600 });
       syncDirectory(member);
     }
-    await fill(join(member, "snap"), wal, reader, request);
+    await writeDataFiles(join(member, "snap"), wal, reader, request);
   } catch (error) {
-    for (const folder of made) rmSync(folder, { recursive: true, force: true });
+    for (const folder of createdDirectories) rmSync(folder, { recursive: true, force: true });
     throw error;
   }
 }
 
-/** The log appears last, so no member starts from what a killed restore has left. */
-async function fill(
+/** Writes the database and the log. The log appears last, so no member can start from what a killed restore has left. */
+async function writeDataFiles(
   snap: string,
   wal: string,
   reader: DatabaseReader,
@@ -68,8 +68,8 @@ async function fill(
   await using database = await open(join(snap, "db"), "wx", 0o600);
   writeRestoredDatabase(reader, request, {
     write(offset, bytes) {
-      for (let at = 0; at < bytes.length;)
-        at += writeSync(database.fd, bytes, at, bytes.length - at, offset + at);
+      for (let written = 0; written < bytes.length;)
+        written += writeSync(database.fd, bytes, written, bytes.length - written, offset + written);
     },
   });
   await database.sync();

@@ -30,16 +30,20 @@ export class EndpointError extends Error {
   }
 }
 
-/** @throws {CommandError} A flag or a variable has an invalid value. */
+/**
+ * Returns the settings, timeout and login for calling the members at `--endpoints`.
+ *
+ * @throws {CommandError} A flag or a variable has an invalid value.
+ */
 export async function accessOf(
-  given: ConnectionFlags & { readonly endpoints: string },
+  givenFlags: ConnectionFlags & { readonly endpoints: string },
 ): Promise<EndpointAccess> {
-  const flags = { ...withEtcdctlVariables(given, process.env), ...given };
+  const flags = { ...withEtcdctlVariables(givenFlags, process.env), ...givenFlags };
   const settings = endpointSettings(flags);
   return { ...settings, timeoutMs: timeoutOf(flags), credentials: await credentialsOf(flags, process.env) };
 }
 
-/** A connection for calls that are about one member. Unlike the client library, it never repeats a call or turns to another member. */
+/** A connection for calls that concern one specific member. Unlike the client library, it never retries a call or fails over to another member. */
 export class SingleEndpoint implements Disposable {
   #token: string | undefined;
 
@@ -48,7 +52,11 @@ export class SingleEndpoint implements Disposable {
     private readonly timeoutMs: number,
   ) {}
 
-  /** Connects and logs in. @throws {EndpointError} */
+  /**
+   * Connects and logs in.
+   *
+   * @throws {EndpointError} Either fails.
+   */
   static async open(address: GrpcAddress, access: EndpointAccess): Promise<SingleEndpoint> {
     const connection = await GrpcConnection.open(address, access).catch((error: unknown) => {
       throw new EndpointError({ code: GrpcCode.UNAVAILABLE, message: messageOf(error) });
@@ -63,7 +71,11 @@ export class SingleEndpoint implements Disposable {
     }
   }
 
-  /** @throws {EndpointError} */
+  /**
+   * Makes a unary call, and returns the encoded response.
+   *
+   * @throws {EndpointError} The call fails.
+   */
   call(path: string, request: Uint8Array = EMPTY_BYTES): Promise<Uint8Array> {
     const { timeoutMs } = this;
     return new Promise((resolve, reject) => {
@@ -75,25 +87,26 @@ export class SingleEndpoint implements Disposable {
   }
 
   /**
-   * Sends an empty request, and hands each response to `take`, without a deadline. The member waits while `take` works.
+   * Makes a server-streaming call with an empty request and no deadline, and passes each response to `handle`. The stream is paused while `handle` runs.
    *
-   * @throws {EndpointError}
-   * @throws As `take` does.
+   * @throws {EndpointError} The call fails.
+   * @throws The errors of `handle`.
    */
-  async receive(path: string, take: (answer: Uint8Array) => Promise<void>): Promise<void> {
-    let taken = Promise.resolve();
+  async receive(path: string, handle: (answer: Uint8Array) => Promise<void>): Promise<void> {
+    let lastHandled = Promise.resolve();
     const status = await new Promise<GrpcStatus>((resolve, reject) => {
       const stream = this.connection.openStream(path, this.#token, {
         message(answer) {
           stream.pause();
-          const own = (taken = taken.then(() => take(answer)));
-          own.then(() => own === taken && stream.resume(), reject);
+          const handled = lastHandled.then(() => handle(answer));
+          lastHandled = handled;
+          handled.then(() => handled === lastHandled && stream.resume(), reject);
         },
         ended: resolve,
       });
       stream.send(EMPTY_BYTES, true);
     });
-    await taken;
+    await lastHandled;
     if (status.code !== 0) throw new EndpointError(status);
   }
 

@@ -55,10 +55,10 @@ export function hashKvCommand(): Command {
       const format = parseOutputFormat(flags.writeOut);
       const revision = wholeNumber("--rev", flags.rev);
       using file = new InputFile(path);
-      const found = await withDatabase(file, flags, (reader) => fileHash(reader, revision));
-      if (found === "compacted") throw new CommandError("mvcc: required revision has been compacted");
-      if (found === "future") throw new CommandError("mvcc: required revision is a future revision");
-      process.stdout.write(renderFileHash(found, format));
+      const result = await withDatabase(file, flags, (reader) => fileHash(reader, revision));
+      if (result === "compacted") throw new CommandError("mvcc: required revision has been compacted");
+      if (result === "future") throw new CommandError("mvcc: required revision is a future revision");
+      process.stdout.write(renderFileHash(result, format));
     });
 }
 
@@ -89,7 +89,7 @@ export function snapshotRestoreCommand(): Command {
     )
     .addOption(new Option("--initial-memory-map-size <bytes>").hideHelp())
     .action(async (path: string, flags: RestoreFlags) => {
-      const request = requestOf(flags);
+      const request = parseRestoreRequest(flags);
       using file = new InputFile(path);
       if (flags.skipHashCheck !== true) checkSnapshotDigest(file);
       const dataDir = flags.dataDir || `${flags.name}.etcd`;
@@ -99,8 +99,12 @@ export function snapshotRestoreCommand(): Command {
     });
 }
 
-/** Derives the ids as etcd does, so members that are restored one by one form one cluster. @throws {CommandError} */
-function requestOf(flags: RestoreFlags): RestoreRequest {
+/**
+ * Builds the restore request from the flags. It derives the ids as etcd does, so members that are restored one by one form one cluster.
+ *
+ * @throws {CommandError} The flags are invalid, or contradict each other.
+ */
+function parseRestoreRequest(flags: RestoreFlags): RestoreRequest {
   const { name, initialCluster, markCompacted = false } = flags;
   const revisionBump = wholeNumber("--bump-revision", flags.bumpRevision);
   if (revisionBump > 0 !== markCompacted)
@@ -112,10 +116,10 @@ function requestOf(flags: RestoreFlags): RestoreRequest {
   const [problem] = [
     ...founders
       .flatMap(({ peerUrls }) => peerUrls)
-      .flatMap((url, at, all) => {
+      .flatMap((url, index, all) => {
         if (!isUsableUrl(url))
           return `--initial-cluster has "${url}", which is not a URL such as ${PEER_URL}`;
-        return all.indexOf(url) < at ? `--initial-cluster has ${url} twice` : [];
+        return all.indexOf(url) < index ? `--initial-cluster has ${url} twice` : [];
       }),
     ...checkFounders({ name, initialCluster, listenPeerUrls }, false),
   ];
@@ -123,12 +127,16 @@ function requestOf(flags: RestoreFlags): RestoreRequest {
   return {
     clusterId: foundedClusterId(founders.map(({ id }) => id)),
     memberId: founders.find((founder) => founder.name === name)!.id,
-    members: founders.toSorted((one, other) => (one.id < other.id ? -1 : 1)),
+    members: founders.toSorted((a, b) => (a.id < b.id ? -1 : 1)),
     revisionBump,
   };
 }
 
-/** @throws {CommandError} The file is corrupt or out of date. */
+/**
+ * Opens a file as an etcd database, and runs `use` with it.
+ *
+ * @throws {CommandError} The file is corrupt or out of date.
+ */
 async function withDatabase<T>(
   file: InputFile,
   flags: StaleFlags,

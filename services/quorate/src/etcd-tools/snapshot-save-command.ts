@@ -11,7 +11,7 @@ import type { EtcdctlFlags } from "./etcdctl-flags";
 import { accessOf, SingleEndpoint, type EndpointAccess } from "./single-endpoint";
 
 /** etcdctl's exit code for a snapshot that was not saved. */
-const NOT_SAVED = 5;
+const EXIT_NOT_SAVED = 5;
 
 export function snapshotSaveCommand(): Command {
   return new Command("save")
@@ -23,14 +23,14 @@ export function snapshotSaveCommand(): Command {
       if (others.length > 0)
         throw new CommandError(
           `snapshot must be requested to one selected node, not multiple [${access.addresses.map(({ text }) => text).join(" ")}]`,
-          NOT_SAVED,
+          EXIT_NOT_SAVED,
         );
-      // A large snapshot takes long, so the default of --command-timeout doesn't count.
+      // A large snapshot takes long, so there is a deadline only if --command-timeout is set explicitly.
       const hasDeadline = Boolean(flags.commandTimeout ?? process.env.ETCDCTL_COMMAND_TIMEOUT);
       try {
         await interruptible((signal) => save(path, { address: address!, access, hasDeadline, signal }));
       } catch (cause) {
-        throw new CommandError(`Cannot save a snapshot of ${address!.text}: ${messageOf(cause)}`, NOT_SAVED, {
+        throw new CommandError(`Cannot save a snapshot of ${address!.text}: ${messageOf(cause)}`, EXIT_NOT_SAVED, {
           cause,
         });
       }
@@ -38,14 +38,14 @@ export function snapshotSaveCommand(): Command {
     });
 }
 
-interface Source {
+interface SnapshotSource {
   readonly address: GrpcAddress;
   readonly access: EndpointAccess;
   readonly hasDeadline: boolean;
   readonly signal: AbortSignal;
 }
 
-async function save(path: string, { address, access, hasDeadline, signal }: Source): Promise<number> {
+async function save(path: string, { address, access, hasDeadline, signal }: SnapshotSource): Promise<number> {
   await using file = await OutputFile.create(path, { replace: true, argument: "file" });
   using endpoint = await SingleEndpoint.open(address, access);
   signal.throwIfAborted();

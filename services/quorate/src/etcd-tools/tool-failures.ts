@@ -1,22 +1,31 @@
-// Scripts branch on the exit codes of etcd's tools. These follow from the place in the tool where a failure shows, and have no simpler rule.
+// Scripts branch on the exit codes of etcd's tools. Those codes depend on where in the tool a failure occurs, and follow no simpler rule than this file's.
 import { accessReasonOf } from "@quorate/client/internal";
 import type { Command } from "commander";
 import { failureBehind } from "../connection/error-advice";
 import { CommandError, ToolExit, UsageError } from "../terminal/command-error";
 
-const ABOUT_ARGUMENTS = ["commander.missingArgument", "commander.excessArguments"];
-const BLAME_THE_CONNECTION = ["lease timetolive", "lease list", "lease keep-alive"];
+const ARGUMENT_ERROR_CODES = ["commander.missingArgument", "commander.excessArguments"];
+/** The commands for which etcdctl reports an ordinary failure as a connection error. */
+const CONNECTION_ERROR_COMMANDS = ["lease timetolive", "lease list", "lease keep-alive"];
 
-/** @param code That of commander's error. */
+/**
+ * Returns etcdctl's exit code for an error of the command-line parser.
+ *
+ * @param code The code of commander's error.
+ */
 export function parserExitCode(code: string): number {
   // A group of commands that is called alone prints its help.
   if (code === "commander.help") return 0;
-  return ABOUT_ARGUMENTS.includes(code) ? ToolExit.BAD_ARGUMENTS : ToolExit.FAILED;
+  return ARGUMENT_ERROR_CODES.includes(code) ? ToolExit.BAD_ARGUMENTS : ToolExit.FAILED;
 }
 
-/** @param command The one that has failed. */
+/**
+ * Returns etcdctl's exit code for an error.
+ *
+ * @param command The command that has failed.
+ */
 export function toolExitCode(error: Error, command: Command | undefined): number {
-  // Only this command takes an invalid argument for an ordinary failure.
+  // Only `compact` treats an invalid argument as an ordinary failure.
   if (error instanceof UsageError)
     return command?.name() === "compact" ? ToolExit.FAILED : error.toolExitCode;
   const failure = failureBehind(error);
@@ -26,5 +35,5 @@ export function toolExitCode(error: Error, command: Command | undefined): number
     return error.exitCode === 2 ? ToolExit.BAD_ARGUMENTS : error.exitCode;
   if (failure === "not-leader") return ToolExit.BAD_ARGUMENTS;
   const name = `${command?.parent?.name()} ${command?.name()}`;
-  return BLAME_THE_CONNECTION.includes(name) ? ToolExit.BAD_CONNECTION : ToolExit.FAILED;
+  return CONNECTION_ERROR_COMMANDS.includes(name) ? ToolExit.BAD_CONNECTION : ToolExit.FAILED;
 }

@@ -25,7 +25,7 @@ import { snapshotSaveCommand } from "./snapshot-save-command";
 import { parserExitCode } from "./tool-failures";
 
 /** The commands of `quorate` that etcdctl has in the same form. */
-const SHARED = [
+const SHARED_COMMANDS = [
   "put",
   "get",
   "del",
@@ -39,8 +39,12 @@ const SHARED = [
   "auth",
 ];
 
-/** Returns the program `etcdctl` or `etcdutl`. @param given Its command line. */
-export function toolProgram(name: EtcdTool, given: readonly string[]): Command {
+/**
+ * Returns the program `etcdctl` or `etcdutl`.
+ *
+ * @param argv Its command line.
+ */
+export function toolProgram(name: EtcdTool, argv: readonly string[]): Command {
   const program = new Command(name)
     .description(`Quorate's stand-in for ${name}.`)
     .version(toolVersionText(name), "--version")
@@ -50,18 +54,18 @@ export function toolProgram(name: EtcdTool, given: readonly string[]): Command {
     .description("work with snapshot files")
     .addCommand(snapshotStatusCommand())
     .addCommand(snapshotRestoreCommand());
-  // `runProgram` answers this command. It stands here for the help text, and for its abbreviations.
+  // `runProgram` handles `version` itself. The command is added here for the help text, and for its abbreviations.
   program.addCommand(snapshot).addCommand(new Command("version").description("print the version"));
   if (name === "etcdctl") {
-    const online = (command: Command): Command =>
+    const withEndpointLookup = (command: Command): Command =>
       command.hook("preAction", (_group, leaf) => findEndpoints(leaf));
-    snapshot.addCommand(online(snapshotSaveCommand()));
-    for (const command of clusterCommands(given)) program.addCommand(online(command));
+    snapshot.addCommand(withEndpointLookup(snapshotSaveCommand()));
+    for (const command of clusterCommands(argv)) program.addCommand(withEndpointLookup(command));
     leavesOf(program).forEach(addEtcdctlFlags);
   } else {
     program.addCommand(hashKvCommand());
-    for (const needless of ["defrag", "migrate", "backup", "check"] as const)
-      program.addCommand(needlessCommand(needless));
+    for (const unsupported of ["defrag", "migrate", "backup", "check"] as const)
+      program.addCommand(needlessCommand(unsupported));
     for (const command of leavesOf(program))
       command.option("-w, --write-out <format>", "simple, json, fields or table (simple)");
   }
@@ -70,8 +74,8 @@ export function toolProgram(name: EtcdTool, given: readonly string[]): Command {
   return program;
 }
 
-function clusterCommands(given: readonly string[]): Command[] {
-  // Not that of `quorate`, which starts a member by default.
+function clusterCommands(argv: readonly string[]): Command[] {
+  // The `member` command of `quorate` isn't reused, because it starts a member by default.
   const member = new Command("member").description("list, add, remove, promote and update members");
   for (const command of [
     memberListCommand("list", etcdctlMemberRenderer),
@@ -84,8 +88,8 @@ function clusterCommands(given: readonly string[]): Command[] {
     .addCommand(needlessCommand("datascale"));
   return [
     ...[endpointCommand(), defragCommand(), member, alarmCommand(renderEtcdctlAlarms)],
-    ...kvCommands("etcdctl").filter((command) => SHARED.includes(command.name())),
-    ...[txnCommand("etcdctl", renderEtcdctlTransaction), etcdctlWatchCommand(given), makeMirrorCommand()],
+    ...kvCommands("etcdctl").filter((command) => SHARED_COMMANDS.includes(command.name())),
+    ...[txnCommand("etcdctl", renderEtcdctlTransaction), etcdctlWatchCommand(argv), makeMirrorCommand()],
     ...[check, needlessCommand("downgrade")],
   ];
 }

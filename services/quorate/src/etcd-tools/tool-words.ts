@@ -3,48 +3,48 @@ import type { Command, Option } from "commander";
 import { etcdctlWords } from "../endpoints/etcdctl-words";
 import { leavesOf } from "./etcdctl-flags";
 
-/**
- * Moves the names of the commands to the front, because etcd's tools take any flag at any place, and completes them:
- * `--data-dir D snap restore F` becomes `snapshot restore --data-dir D F`.
- */
-export function toolWords(given: readonly string[], program: Command): string[] {
+/** Moves the command names to the front, because etcd's tools accept any flag in any position, and expands abbreviated names: `--data-dir D snap restore F` becomes `snapshot restore --data-dir D F`. */
+export function toolWords(argv: readonly string[], program: Command): string[] {
   const names: string[] = [];
   const flags: string[] = [];
   let command = program;
-  let at = 0;
-  for (; at < given.length && given[at] !== "--" && command.commands.length > 0; at += 1) {
-    const word = given[at]!;
-    if (word.startsWith("-")) {
+  let index = 0;
+  for (; index < argv.length && argv[index] !== "--" && command.commands.length > 0; index += 1) {
+    const arg = argv[index]!;
+    if (arg.startsWith("-")) {
       const takesNext =
-        /^(?:--[^=]+|-[wd])$/.test(word) && !flagsOf(command, ({ required }) => !required).has(word);
-      flags.push(word);
-      if (takesNext && at + 1 < given.length) flags.push(given[(at += 1)]!);
+        /^(?:--[^=]+|-[wd])$/.test(arg) && !flagsOf(command, ({ required }) => !required).has(arg);
+      flags.push(arg);
+      if (takesNext && index + 1 < argv.length) {
+        index += 1;
+        flags.push(argv[index]!);
+      }
       continue;
     }
-    const inner = commandNamed(word, command);
-    names.push(inner?.name() ?? word);
-    if (inner === undefined) return [...names, ...flags, ...given.slice(at + 1)];
+    const inner = commandNamed(arg, command);
+    names.push(inner?.name() ?? arg);
+    if (inner === undefined) return [...names, ...flags, ...argv.slice(index + 1)];
     command = inner;
   }
-  const words = [...names, ...flags, ...given.slice(at)];
-  const end = words.includes("--") ? words.indexOf("--") : words.length;
-  // These switches are on by default, so their command reads the value itself. It would take a key that follows for that value.
+  const args = [...names, ...flags, ...argv.slice(index)];
+  const end = args.includes("--") ? args.indexOf("--") : args.length;
+  // These switches are on by default, so they take an optional value. The parser would take a following key for that value, so `=true` is added.
   const withValue = flagsOf(command, ({ required, optional }) => optional && !required);
-  const hasValue = (place: number): boolean => place >= at && goBoolean(words[place + 1] ?? "") !== undefined;
+  const hasValue = (position: number): boolean => position >= index && goBoolean(args[position + 1] ?? "") !== undefined;
   return etcdctlWords(
-    words.map((word, place) =>
-      place < end && withValue.has(word) && !hasValue(place) ? `${word}=true` : word,
+    args.map((arg, position) =>
+      position < end && withValue.has(arg) && !hasValue(position) ? `${arg}=true` : arg,
     ),
     flagsOf(command, ({ required, optional }) => !required && !optional),
   );
 }
 
 /** Finds a command by its name, or by the start of a name that no other one has. */
-function commandNamed(word: string, { commands }: Command): Command | undefined {
+function commandNamed(nameOrPrefix: string, { commands }: Command): Command | undefined {
   const fitting = (fits: (name: string) => boolean): Command[] =>
     commands.filter((command) => [command.name(), ...command.aliases()].some(fits));
-  const [begun, other] = fitting((name) => name.startsWith(word));
-  return other === undefined ? begun : fitting((name) => name === word)[0];
+  const [prefixMatch, secondMatch] = fitting((name) => name.startsWith(nameOrPrefix));
+  return secondMatch === undefined ? prefixMatch : fitting((name) => name === nameOrPrefix)[0];
 }
 
 function flagsOf(command: Command, isWanted: (option: Option) => boolean): Set<string> {

@@ -1,4 +1,4 @@
-// The client library gives the events of a watch one by one. etcdctl's commands need the server's responses, with their headers and ends.
+// The client library delivers the events of a watch one by one. etcdctl's commands need the server's responses instead, with their headers and boundaries.
 import type { KeyRange } from "@quorate/client";
 import type { RequestLogin } from "@quorate/client/internal";
 import { warnOfInterruption } from "../client/watch-command";
@@ -13,24 +13,24 @@ export interface WatchedKeys {
   readonly progressNotify?: boolean;
 }
 
-/** Hands the responses of a watch stream to `take`, one after the other. The server waits while `take` is slow. */
+/** Passes the responses of a watch stream to `handle`, one after the other. The stream is paused while `handle` is slow. */
 export class WatchResponses implements Disposable {
-  /** Rejects if the server refuses a watcher, or if `take` fails. */
+  /** Rejects if the server refuses a watcher, or if `handle` fails. */
   readonly failure: Promise<never>;
   readonly #stream: EndpointWatch;
-  #work: Promise<void> = Promise.resolve();
+  #queue: Promise<void> = Promise.resolve();
   #fail: (error: unknown) => void = () => undefined;
 
   constructor(
     transport: EndpointTransport,
     login: RequestLogin | undefined,
-    take: (response: WatchResponse) => Promise<void>,
+    handle: (response: WatchResponse) => Promise<void>,
   ) {
     this.failure = new Promise((_resolve, reject) => (this.#fail = reject));
     this.#stream = transport.openWatch(
       {
         responded: (response, delivery) =>
-          this.#enqueue(() => take(response).then(() => this.#stream.consumed(delivery))),
+          this.#enqueue(() => handle(response).then(() => this.#stream.consumed(delivery))),
         failed: (cause) =>
           this.#enqueue(() =>
             Promise.reject(new CommandError(cause.message, ToolExit.INTERRUPTED, { cause })),
@@ -42,7 +42,11 @@ export class WatchResponses implements Disposable {
     );
   }
 
-  /** @returns The id that the responses for these keys have. */
+  /**
+   * Adds a watcher, and returns the watch id that its responses have.
+   *
+   * @returns The id that the responses for these keys have.
+   */
   add({ range: { start, end }, fromRevision, prevKv = false, progressNotify = false }: WatchedKeys): number {
     const spec = {
       range: { key: start, rangeEnd: end },
@@ -63,7 +67,7 @@ export class WatchResponses implements Disposable {
   }
 
   #enqueue(step: () => Promise<void>): void {
-    this.#work = this.#work.then(step);
-    this.#work.catch(this.#fail);
+    this.#queue = this.#queue.then(step);
+    this.#queue.catch(this.#fail);
   }
 }

@@ -8,9 +8,9 @@ import { SECRETS } from "./layout";
 
 const MEMBER = z.object({
   name: z.string(),
-  /** Others reach the member at the first one. The rest are only in its certificates. */
+  /** The member's host names and addresses. Other members connect to the first one. The others are only in its certificates. */
   hosts: z.array(z.string()).min(1).readonly(),
-  /** False if a later run has added it. It then joins the running cluster. */
+  /** False if a later run has added the member. It then joins the running cluster. */
   isInitial: z.boolean(),
 });
 
@@ -18,10 +18,10 @@ const MEMBER = z.object({
 const CLUSTER_PLAN = z.object({
   cluster: z.string(),
   members: z.array(MEMBER).readonly(),
-  /** Initial members that are gone. They stay in the others' `--initial-cluster`, so that fewer members can't begin an empty cluster. */
+  /** Initial members that were decommissioned. They stay in the others' `--initial-cluster`, so that a smaller set of members can't bootstrap an empty cluster. */
   forgotten: z.array(MEMBER).readonly().default([]),
   witness: z.string().optional(),
-  /** The cluster uses one of these until `quorate witness set` moves it, so the members must still be able to write there. */
+  /** Earlier witness addresses. The cluster uses one of them until `quorate witness set` moves the witness, so the members must still be able to write there. */
   formerWitnesses: z.array(z.string()).readonly().default([]),
   /** Missing in a plan of 0.4.0 whose backups are on the members' own disks. */
   backupTarget: z.string().optional(),
@@ -30,7 +30,7 @@ const CLUSTER_PLAN = z.object({
 export type ClusterPlan = z.infer<typeof CLUSTER_PLAN>;
 export type PlannedMember = z.infer<typeof MEMBER>;
 
-/** A certificate's name is that of its user. So this one also works once RBAC is turned on. */
+/** The name of the administrator's certificate. That is also its user name, so the certificate still works once RBAC is enabled. */
 export const ADMINISTRATOR = "root";
 export const PLAN_FILE = "cluster.json";
 
@@ -43,8 +43,8 @@ export class AdminFiles {
   }
 
   get certificate(): Readonly<Record<"cacert" | "cert" | "key", string>> {
-    const own = join(this.#path, "certs", "clients", ADMINISTRATOR);
-    return { cacert: join(own, "ca.crt"), cert: join(own, "client.crt"), key: join(own, "client.key") };
+    const directory = join(this.#path, "certs", "clients", ADMINISTRATOR);
+    return { cacert: join(directory, "ca.crt"), cert: join(directory, "client.crt"), key: join(directory, "client.key") };
   }
 
   get natsSecret(): string {
@@ -59,7 +59,12 @@ export class AdminFiles {
     return join(this.#path, SECRETS.s3);
   }
 
-  /** @returns `undefined` before the first run of `quorate init`. @throws {CommandError} The plan is corrupt. */
+  /**
+   * Reads the cluster plan.
+   *
+   * @returns `undefined` before the first run of `quorate init`.
+   * @throws {CommandError} The plan is corrupt.
+   */
   readPlan(): ClusterPlan | undefined {
     const file = join(this.#path, PLAN_FILE);
     if (!existsSync(file)) return undefined;

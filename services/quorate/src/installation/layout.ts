@@ -14,7 +14,7 @@ export const LOCAL_BACKUPS = "/var/lib/quorate-backups";
 export const DATA_DIRECTORY = "/var/lib/quorate/member";
 /** The member's unit in the archive, and in the Debian package. */
 export const MEMBER_UNITS = ["quorate-member", "quorate"] as const;
-/** Has what `quorate restore` needs beside the settings of the units. */
+/** The file with the settings that `quorate restore` needs in addition to those of the units. */
 export const RESTORE_SETTINGS = "restore.env";
 
 export function dropInOf(unit: string): string {

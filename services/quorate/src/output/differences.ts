@@ -14,7 +14,7 @@ export function differenceOptions(command: Command): Command {
     .option("--show-noise", "also show Kubernetes' leases, events, status and managedFields");
 }
 
-/** Unlike the text, it has the whole values. */
+/** Returns the differences as JSON. Unlike the text output, it has the full values. */
 export function differencesJson({ differences, note, noiseCount }: Comparison): JsonObject {
   return {
     differences: differences.map(({ isHidden, ...difference }) => ({ ...difference, hidden: isHidden })),

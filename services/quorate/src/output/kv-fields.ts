@@ -12,8 +12,8 @@ import type { Field } from "./output-format";
 // The fields are those of `etcdctl -w fields`.
 
 export function rangeFields({ header, keyValues, more, count }: RangeResult): Field[] {
-  const found = keyValues.flatMap((kv) => keyValueFields(kv));
-  return [...headerFields(header), ...found, ["More", more], ["Count", count]];
+  const keyFields = keyValues.flatMap((kv) => keyValueFields(kv));
+  return [...headerFields(header), ...keyFields, ["More", more], ["Count", count]];
 }
 
 export function putFields({ header, previous }: PutResult): Field[] {

@@ -29,7 +29,7 @@ export function deleteJson({ header, deleted, previous }: DeleteResult): JsonObj
 
 type ResponseNames = Readonly<Record<OperationResult["kind"], string>>;
 
-/** As etcdctl 3.4 calls them. */
+/** The names of the response fields, as etcdctl 3.4 prints them. */
 const RESPONSE_NAMES: ResponseNames = {
   put: "ResponsePut",
   range: "ResponseRange",

@@ -14,7 +14,7 @@ import { fieldLines, jsonLine, table, textLine, type OutputFormat } from "./outp
 
 const NEWLINE = Buffer.from("\n");
 
-/** Writes the result of a read. "simple" has the bytes of keys and values as they are given: see `resultEscaper`. */
+/** Formats the result of a read. "simple" prints the bytes of keys and values unchanged: see `resultEscaper`. */
 export function renderRange(result: RangeResult, format: OutputFormat, countOnly = false): Uint8Array {
   switch (format) {
     case "json":
@@ -79,7 +79,7 @@ function renderOperation(result: OperationResult, format: OutputFormat): Uint8Ar
   }
 }
 
-/** Writes a sentence for people, and the header of the response for scripts. */
+/** Formats a success: a sentence in the readable formats, and the response header in those for scripts. */
 export function renderDone(sentence: string, format: OutputFormat, header: ResponseHeader): Uint8Array {
   if (format === "json") return jsonLine({ header: headerJson(header) });
   return format === "fields" ? fieldLines(headerFields(header)) : textLine(sentence);

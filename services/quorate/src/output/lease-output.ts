@@ -23,7 +23,7 @@ export function renderGrant(
   return renderTtl(id, ttlSeconds, format, `lease ${leaseText(id)} granted with TTL(${ttlSeconds}s)`, header);
 }
 
-/** A lease that had expired before the renewal has a TTL of 0. */
+/** Formats a lease renewal. A lease that had already expired has a TTL of 0. */
 export function renderRenewal(
   { id, ttlSeconds }: LeaseRenewal,
   format: OutputFormat,
@@ -34,17 +34,21 @@ export function renderRenewal(
   return renderTtl(id, ttlSeconds, format, sentence, header);
 }
 
-/** @param left `undefined` if the lease doesn't exist. */
+/**
+ * Formats the result of `lease timetolive`.
+ *
+ * @param lease `undefined` if the lease doesn't exist.
+ */
 export function renderTimeToLive(
   id: bigint,
-  left: LeaseTimeToLive | undefined,
+  lease: LeaseTimeToLive | undefined,
   wantsKeys: boolean,
   format: OutputFormat,
   header: ResponseHeader,
 ): Uint8Array {
-  const remaining = left?.remainingSeconds ?? -1;
-  const granted = left?.grantedSeconds ?? 0;
-  const keys = left?.keys ?? [];
+  const remaining = lease?.remainingSeconds ?? -1;
+  const granted = lease?.grantedSeconds ?? 0;
+  const keys = lease?.keys ?? [];
   switch (format) {
     case "json": {
       const listed = keys.length === 0 ? null : keys.map(base64);
@@ -59,7 +63,7 @@ export function renderTimeToLive(
         ...keys.map((key): Field => ["Key", Buffer.from(key).toString()]),
       ]);
     case "simple": {
-      if (left === undefined) return textLine(`lease ${leaseText(id)} already expired`);
+      if (lease === undefined) return textLine(`lease ${leaseText(id)} already expired`);
       const names = keys.map((key) => Buffer.from(key).toString()).join(" ");
       const attached = wantsKeys ? `, attached keys([${names}])` : "";
       return textLine(

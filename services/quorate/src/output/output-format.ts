@@ -8,13 +8,21 @@ export type OutputFormat = "simple" | "json" | "fields" | "table";
 
 const FORMATS: readonly string[] = ["simple", "json", "fields", "table"] satisfies OutputFormat[];
 
-/** @throws {CommandError} */
+/**
+ * Parses `-w`.
+ *
+ * @throws {CommandError} The format is unknown.
+ */
 export function parseOutputFormat(text = "simple"): OutputFormat {
   if (FORMATS.includes(text)) return text as OutputFormat;
   throw usageError(`-w "${text}" is not one of ${FORMATS.join(", ")}.`, ToolExit.UNSUPPORTED);
 }
 
-/** For commands that print either JSON or a text for people. @throws {CommandError} The format is "fields", or unknown. */
+/**
+ * Returns true for `-w json`. It is for commands that print either JSON or readable text.
+ *
+ * @throws {CommandError} The format is "fields", or unknown.
+ */
 export function wantsJson({ writeOut }: { readonly writeOut?: string }): boolean {
   const format = parseOutputFormat(writeOut);
   if (format === "fields") throw usageError('-w "fields" is not one of simple, json, table.');
@@ -32,7 +40,7 @@ export function jsonLine(value: Json): Uint8Array {
   return textLine(jsonText(value));
 }
 
-/** Like {@link jsonLine}, for an object whose last field `name` is a long list. Only one part of the text is in memory at a time. */
+/** Like {@link jsonLine}, for an object whose last field `name` is a long list. Only one chunk of the text is in memory at a time. */
 export function* jsonLineParts<T>(
   fields: JsonObject,
   name: string,
@@ -40,25 +48,25 @@ export function* jsonLineParts<T>(
   jsonOf: (item: T) => Json,
 ): Generator<Uint8Array, void> {
   yield jsonLine({ ...fields, [name]: [] }).subarray(0, -"]}\n".length);
-  yield* inParts(items, (item, at) => Buffer.from((at > 0 ? "," : "") + printable(jsonText(jsonOf(item)))));
+  yield* inParts(items, (item, index) => Buffer.from((index > 0 ? "," : "") + printable(jsonText(jsonOf(item)))));
   yield textLine("]}");
 }
 
-const PART_BYTES = 64 * 1024;
+const CHUNK_BYTES = 64 * 1024;
 
-/** Renders the items one by one, and joins them to parts that are worth a system call. */
+/** Renders the items one by one, and joins them into chunks that are large enough to be worth a system call. */
 export function* inParts<T>(
   items: readonly T[],
-  render: (item: T, at: number) => Uint8Array,
+  render: (item: T, index: number) => Uint8Array,
 ): Generator<Uint8Array, void> {
-  let part: Uint8Array[] = [];
+  let chunk: Uint8Array[] = [];
   let bytes = 0;
-  for (const [at, item] of items.entries()) {
-    part.push(render(item, at));
-    bytes += part.at(-1)!.length;
-    if (bytes < PART_BYTES && at < items.length - 1) continue;
-    yield Buffer.concat(part);
-    part = [];
+  for (const [index, item] of items.entries()) {
+    chunk.push(render(item, index));
+    bytes += chunk.at(-1)!.length;
+    if (bytes < CHUNK_BYTES && index < items.length - 1) continue;
+    yield Buffer.concat(chunk);
+    chunk = [];
     bytes = 0;
   }
 }
@@ -117,7 +125,7 @@ export function renderCounts(
   }
 }
 
-/** Writes one line, whatever the text holds. All text for people goes through here or through {@link table}. */
+/** Formats one line, with all control characters escaped. All readable output goes through here or through {@link table}. */
 export function textLine(text: string): Uint8Array {
   return textLines([text]);
 }
@@ -126,7 +134,7 @@ export function textLines(lines: readonly string[]): Uint8Array {
   return Buffer.from(lines.map((line) => `${printable(line)}\n`).join(""), "utf8");
 }
 
-/** One line, or several. */
+/** A table cell: one line, or several. */
 type Cell = string | readonly string[];
 
 /** Writes rows in a frame. Each column is as wide as its widest line is on a terminal. */
@@ -134,19 +142,19 @@ export function table(head: readonly string[], rows: readonly (readonly Cell[])[
   const [top, ...body] = [head, ...rows].map((row) => row.map((cell) => [cell].flat().map(printable)));
   const widths: number[] = [];
   for (const row of [top!, ...body])
-    row.forEach((lines, at) => {
-      widths[at] = lines.reduce((most, line) => Math.max(most, widthOf(line)), widths[at] ?? 0);
+    row.forEach((lines, column) => {
+      widths[column] = lines.reduce((widest, line) => Math.max(widest, widthOf(line)), widths[column] ?? 0);
     });
   const rule = (left: string, middle: string, right: string): Uint8Array =>
     Buffer.from(`${left}${widths.map((width) => "─".repeat(width + 2)).join(middle)}${right}\n`);
-  const draw = (row: readonly (readonly string[])[]): Uint8Array => {
+  const renderRow = (row: readonly (readonly string[])[]): Uint8Array => {
     let text = "";
     for (let line = 0; line === 0 || row.some((lines) => line < lines.length); line += 1)
-      text += `│ ${widths.map((width, at) => padded(row[at]?.[line] ?? "", width)).join(" │ ")} │\n`;
+      text += `│ ${widths.map((width, column) => padded(row[column]?.[line] ?? "", width)).join(" │ ")} │\n`;
     return Buffer.from(text);
   };
   const middle = body.length === 0 ? [] : [rule("├", "┼", "┤")];
-  return Buffer.concat([rule("┌", "┬", "┐"), draw(top!), ...middle, ...body.map(draw), rule("└", "┴", "┘")]);
+  return Buffer.concat([rule("┌", "┬", "┐"), renderRow(top!), ...middle, ...body.map(renderRow), rule("└", "┴", "┘")]);
 }
 
 function padded(line: string, width: number): string {

@@ -1,16 +1,16 @@
 import type { Writable } from "node:stream";
 
 /**
- * Writes the parts no faster than the reader takes them. Otherwise all would wait in memory behind a pipe.
+ * Writes chunks with backpressure. Otherwise they would all be buffered in memory if the reader of a pipe is slow.
  *
- * It doesn't listen for errors, because the program ends when its output is lost.
+ * It doesn't listen for errors, because the program exits when its output is closed.
  */
 export async function printParts(
-  parts: Iterable<Uint8Array>,
+  chunks: Iterable<Uint8Array>,
   output: Writable = process.stdout,
 ): Promise<void> {
-  for (const part of parts) {
-    output.write(part);
+  for (const chunk of chunks) {
+    output.write(chunk);
     if (output.writableNeedDrain) await new Promise((resolve) => output.once("drain", resolve));
   }
 }

@@ -1,6 +1,6 @@
 import { clockText, revisionTimeText, type RevisionTime } from "@quorate/inspection";
 
-/** Empty for a revision without a known time. */
+/** Formats a revision's time for a table. Empty if the time is unknown. */
 export function timeCell(time: RevisionTime | undefined): string {
   return time === undefined ? "" : revisionTimeText(time);
 }
@@ -12,7 +12,7 @@ export function timeJson(time: RevisionTime | undefined): { time?: { earliest: s
   };
 }
 
-/** Tells when all of these changes were made, if the time of each is known. */
+/** Describes the period in which these changes were made. Returns `undefined` unless the time of each is known. */
 export function periodText(changes: readonly { readonly time?: RevisionTime }[]): string | undefined {
   const times = changes.flatMap(({ time }) => time ?? []);
   if (times.length === 0 || times.length < changes.length) return undefined;

@@ -45,13 +45,13 @@ export function resultEscaper(
 type Escaping = (kv: KeyValue) => { readonly key: string; readonly value: string };
 
 function escapeResult<T extends AnyResult>(result: T, escaping: Escaping): T {
-  const one = (kv: KeyValue | undefined): KeyValue | undefined => kv && escapeKeyValue(kv, escaping);
+  const escapeOne = (kv: KeyValue | undefined): KeyValue | undefined => kv && escapeKeyValue(kv, escaping);
   return {
     ...result,
-    ...("keyValue" in result && { keyValue: one(result.keyValue) }),
-    ...("keyValues" in result && { keyValues: result.keyValues.map(one) }),
+    ...("keyValue" in result && { keyValue: escapeOne(result.keyValue) }),
+    ...("keyValues" in result && { keyValues: result.keyValues.map(escapeOne) }),
     ...("previous" in result && {
-      previous: isList(result.previous) ? result.previous.map(one) : one(result.previous),
+      previous: isList(result.previous) ? result.previous.map(escapeOne) : escapeOne(result.previous),
     }),
     ...("results" in result && { results: result.results.map((inner) => escapeResult(inner, escaping)) }),
   };
@@ -70,13 +70,13 @@ function escapeKeyValue(kv: KeyValue, escaping: Escaping): KeyValue {
   return new KeyValue({ ...bytes, createRevision, modRevision, version, lease });
 }
 
-/** A value may be a document, so it keeps its lines and tabs. */
+/** Escapes control characters for a terminal. A value may be a document, so it keeps its line breaks and tabs. */
 const forTerminal: Escaping = ({ keyText, text }) => ({
   key: printable(keyText),
   value: text.replace(/[^\n\t]+/g, printable),
 });
 
-/** As `etcdctl --hex` prints them: `\x61\x62`. */
+/** Escapes all bytes as `etcdctl --hex` prints them: `\x61\x62`. */
 const inHex: Escaping = ({ key, value }) => ({ key: hexOf(key), value: hexOf(value) });
 
 function hexOf(bytes: Uint8Array): string {

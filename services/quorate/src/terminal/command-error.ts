@@ -5,7 +5,7 @@ export class CommandError extends Error {
   override readonly name = "CommandError";
 
   constructor(
-    /** One line, or several. They may quote what others chose. */
+    /** One line, or several. They may quote untrusted text, so control characters are escaped. */
     message: string | readonly string[],
     /** 1: the command failed. 2: a flag or an argument has an invalid value. 5: a snapshot or a watch of `etcdctl` broke off. */
     readonly exitCode: 1 | 2 | 5 = 1,
@@ -15,7 +15,7 @@ export class CommandError extends Error {
   }
 }
 
-/** The message is the cluster's own, so the user gets the advice on it, too. */
+/** A `CommandError` whose message comes from the cluster, so the advice for that cluster error is printed too. */
 export class RelayedError extends CommandError {}
 
 /** The exit codes of etcdctl and etcdutl. */
@@ -28,7 +28,7 @@ export const ToolExit = {
   BAD_ARGUMENTS: 128,
 } as const;
 
-/** An invalid flag or argument. `quorate` ends with 2 after each of them, but etcd's tools tell several kinds apart. */
+/** An invalid flag or argument. `quorate` always exits with 2 for it, but etcd's tools have several exit codes. */
 export class UsageError extends CommandError {
   constructor(
     message: string | readonly string[],

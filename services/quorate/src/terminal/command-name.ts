@@ -5,7 +5,7 @@ import { wordBytes } from "./word-bytes";
 
 export interface CommandPlace {
   readonly env: NodeJS.ProcessEnv;
-  /** The directory with the directory `services`. */
+  /** The directory that contains `services`. */
   readonly root: string;
 }
 
@@ -30,11 +30,11 @@ export function flagOf(name: string): string {
   return `--${name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }
 
-/** Returns a value as one word of a command that the user can paste into a shell. */
+/** Quotes a value as one shell argument, for a command that the user can paste. */
 export function shellWord(value: string): string {
   if (/^[\w./@:+,=-]+$/.test(value)) return value;
   if (!/[\p{Cc}\p{Cf}\p{Cs}]/u.test(value)) return `'${value.replaceAll("'", String.raw`'\''`)}'`;
-  // A terminal doesn't show such characters as they are.
+  // A terminal doesn't show control characters as they are, so they are escaped in `$'…'` quotes.
   const escaped = Buffer.from(wordBytes(value))
     .toString("latin1")
     .replaceAll(/[^ -&(-[\]-~]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);

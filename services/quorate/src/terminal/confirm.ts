@@ -1,7 +1,11 @@
 import { createInterface } from "node:readline";
 import { CommandError } from "./command-error";
 
-/** @throws {CommandError} The response is not yes, or there is no terminal to give one. */
+/**
+ * Asks the user a yes/no question.
+ *
+ * @throws {CommandError} The user doesn't say yes, or there is no terminal.
+ */
 export async function confirm(question: string): Promise<void> {
   if (!process.stdin.isTTY)
     throw new CommandError(
@@ -9,8 +13,8 @@ export async function confirm(question: string): Promise<void> {
     );
   process.stderr.write(question);
   const lines = createInterface({ input: process.stdin, terminal: false });
-  const answer = await lines[Symbol.asyncIterator]().next();
+  const line = await lines[Symbol.asyncIterator]().next();
   lines.close();
-  if (answer.done === true || !/^y(?:es)?$/i.test(answer.value.trim()))
+  if (line.done === true || !/^y(?:es)?$/i.test(line.value.trim()))
     throw new CommandError("Nothing was changed.");
 }

@@ -4,12 +4,11 @@ import { QuorateError } from "@quorate/client";
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /**
- * Runs `work`, and aborts it when the process gets a signal to stop. The process ends only after `work` has finished, so that a lock can be
- * released.
+ * Runs `action`, and aborts it when the process gets a signal to stop. The process exits only after `action` has finished, so that a lock can be released.
  *
- * @returns The result of `work`; after an abort, 128 plus the number of the signal, as in a shell.
+ * @returns The result of `action`; after an abort, 128 plus the number of the signal, as in a shell.
  */
-export async function interruptible(work: (signal: AbortSignal) => Promise<number>): Promise<number> {
+export async function interruptible(action: (signal: AbortSignal) => Promise<number>): Promise<number> {
   const abort = new AbortController();
   let exitCode = 0;
   const interrupt = (name: NodeJS.Signals): void => {
@@ -18,7 +17,7 @@ export async function interruptible(work: (signal: AbortSignal) => Promise<numbe
   };
   for (const name of SIGNALS) process.on(name, interrupt);
   try {
-    return await work(abort.signal);
+    return await action(abort.signal);
   } catch (error) {
     const isCancelled = error instanceof QuorateError && error.code === "CANCELLED";
     if (abort.signal.aborted && isCancelled) return exitCode;

@@ -3,19 +3,19 @@ import { durationText } from "@quorate/inspection";
 type Output = Pick<NodeJS.WriteStream, "isTTY" | "write">;
 
 /** Time between two updates of a terminal's line, and between two lines in a log, in milliseconds. */
-const EVERY_MS = 200;
-const LOGGED_EVERY_MS = 10_000;
-/** The pace of a shorter time says too little about the rest. */
+const TERMINAL_INTERVAL_MS = 200;
+const LOG_INTERVAL_MS = 10_000;
+/** The time left is estimated only after this long. A shorter sample says too little about the rate. */
 const ESTIMATE_AFTER_MS = 1000;
 const BAR_WIDTH = 20;
 
-/** Shows how far a long command has come, and the time left: as a bar on a terminal, and as a line now and then in a log. */
+/** Shows the progress of a long command and the time left: as a bar on a terminal, and as an occasional line in a log. */
 export class ProgressBar {
   #shownAt: number;
-  #isOpen = false;
-  /** The first report of the current step, and the share of the last one. */
+  #isLineOpen = false;
+  /** The time and progress of the first update in the current step. The estimate of the time left starts there. */
   #start: { readonly at: number; readonly share: number } | undefined;
-  #share = 0;
+  #fraction = 0;
 
   constructor(
     private readonly output: Output,
@@ -24,40 +24,44 @@ export class ProgressBar {
     this.#shownAt = now();
   }
 
-  /** @param share From 0 to 1; 0 if it is unknown. If it falls, another step has begun. */
-  show(what: string, share: number): void {
+  /**
+   * Updates the progress.
+   *
+   * @param fraction From 0 to 1; 0 if it is unknown. If it decreases, a new step has begun.
+   */
+  show(label: string, fraction: number): void {
     const { isTTY } = this.output;
     const now = this.now();
-    if (this.#start === undefined || share < this.#share || this.#share === 0)
-      this.#start = { at: now, share };
-    const isEnding = share >= 1 && this.#share < 1 && this.#isOpen;
-    this.#share = share;
-    if (now - this.#shownAt < (isTTY ? EVERY_MS : LOGGED_EVERY_MS) && !isEnding) return;
+    if (this.#start === undefined || fraction < this.#fraction || this.#fraction === 0)
+      this.#start = { at: now, share: fraction };
+    const isEnding = fraction >= 1 && this.#fraction < 1 && this.#isLineOpen;
+    this.#fraction = fraction;
+    if (now - this.#shownAt < (isTTY ? TERMINAL_INTERVAL_MS : LOG_INTERVAL_MS) && !isEnding) return;
     this.#shownAt = now;
-    this.#isOpen = isTTY;
-    const bar = "#".repeat(Math.floor(share * BAR_WIDTH)).padEnd(BAR_WIDTH, "-");
-    const percent = String(Math.floor(share * 100)).padStart(3);
-    const text = share === 0 ? what : `[${bar}] ${percent} % ${what}${this.#timeLeft(now)}`;
+    this.#isLineOpen = isTTY;
+    const bar = "#".repeat(Math.floor(fraction * BAR_WIDTH)).padEnd(BAR_WIDTH, "-");
+    const percent = String(Math.floor(fraction * 100)).padStart(3);
+    const text = fraction === 0 ? label : `[${bar}] ${percent} % ${label}${this.#timeLeft(now)}`;
     this.output.write(isTTY ? `\r${text}\x1b[K` : `${text}\n`);
   }
 
   /** Completes the line. This or {@link clear} must come before other output. */
   end(): void {
-    if (this.#isOpen) this.output.write("\n");
-    this.#isOpen = false;
+    if (this.#isLineOpen) this.output.write("\n");
+    this.#isLineOpen = false;
   }
 
-  /** Takes the line away until the next report. */
+  /** Erases the line until the next update. */
   clear(): void {
-    if (this.#isOpen) this.output.write("\r\x1b[K");
-    this.#isOpen = false;
+    if (this.#isLineOpen) this.output.write("\r\x1b[K");
+    this.#isLineOpen = false;
   }
 
   #timeLeft(now: number): string {
     const tookMs = now - this.#start!.at;
-    const gained = this.#share - this.#start!.share;
-    if (tookMs < ESTIMATE_AFTER_MS || gained <= 0 || this.#share >= 1) return "";
-    return `, about ${durationText(Math.max(1, (tookMs * (1 - this.#share)) / gained / 1000))} left`;
+    const gained = this.#fraction - this.#start!.share;
+    if (tookMs < ESTIMATE_AFTER_MS || gained <= 0 || this.#fraction >= 1) return "";
+    return `, about ${durationText(Math.max(1, (tookMs * (1 - this.#fraction)) / gained / 1000))} left`;
   }
 }
 
@@ -73,13 +77,13 @@ export class ProgressLine {
     this.#bar = new ProgressBar(output);
   }
 
-  add(what: string, count: number, total: number): void {
-    this.reach(what, this.#done + count, total);
+  add(label: string, count: number, total: number): void {
+    this.reach(label, this.#done + count, total);
   }
 
-  reach(what: string, done: number, total: number): void {
+  reach(label: string, done: number, total: number): void {
     this.#done = done;
-    this.#bar.show(`${done} of ${total} ${this.unit} ${what}`, total === 0 ? 1 : Math.min(1, done / total));
+    this.#bar.show(`${done} of ${total} ${this.unit} ${label}`, total === 0 ? 1 : Math.min(1, done / total));
   }
 
   /** Completes the line. The next count starts at 0. */
@@ -89,20 +93,23 @@ export class ProgressLine {
   }
 }
 
-const NOTICE_MS = 2000;
+const WAIT_REPORT_INTERVAL_MS = 2000;
 
-/** Calls `notice` every two seconds until `work` has ended, so that nobody takes a slow command for one that hangs. */
-export async function withProgress<T>(notice: (seconds: number) => void, work: Promise<T>): Promise<T> {
+/** Calls `onWait` every two seconds until `pending` settles, so that the user can tell a slow command from a hanging one. */
+export async function withProgress<T>(onWait: (seconds: number) => void, pending: Promise<T>): Promise<T> {
   let seconds = 0;
-  const timer = setInterval(() => notice((seconds += NOTICE_MS / 1000)), NOTICE_MS);
+  const timer = setInterval(() => {
+    seconds += WAIT_REPORT_INTERVAL_MS / 1000;
+    onWait(seconds);
+  }, WAIT_REPORT_INTERVAL_MS);
   try {
-    return await work;
+    return await pending;
   } finally {
     clearInterval(timer);
   }
 }
 
-/** Prints progress for people. Scripts that read standard error don't get it. */
+/** Prints a progress message to standard error, but only if that is a terminal. Scripts don't get it. */
 export function tellTerminal(text: string): void {
   if (process.stderr.isTTY) console.error(text);
 }

@@ -1,7 +1,7 @@
 import { openSync, writeSync } from "node:fs";
 import { ReadStream } from "node:tty";
 
-/** Reads secrets, which the terminal doesn't show. */
+/** Reads secrets from the terminal, without echoing them. */
 export interface Terminal {
   askSecret(prompt: string): Promise<string>;
 }
@@ -13,11 +13,11 @@ const ERASE_LINE = "\x15";
 const INTERRUPT = "\x03";
 
 /**
- * Runs `work` with the terminal of this process, also if standard input and output lead elsewhere.
+ * Runs `action` with the terminal of this process, even if standard input and output are redirected.
  *
  * @returns `undefined` if there is no terminal.
  */
-export async function withTerminal<T>(work: (terminal: Terminal) => Promise<T>): Promise<T | undefined> {
+export async function withTerminal<T>(action: (terminal: Terminal) => Promise<T>): Promise<T | undefined> {
   let file: number;
   try {
     file = openSync(TERMINAL, "r+");
@@ -35,7 +35,7 @@ export async function withTerminal<T>(work: (terminal: Terminal) => Promise<T>):
   });
   input.setEncoding("utf8").on("data", (text: string) => reader.typed(text));
   try {
-    return await work(reader);
+    return await action(reader);
   } finally {
     input.setRawMode(false);
     input.destroy();
@@ -48,18 +48,18 @@ export interface SecretReaderDependencies {
   readonly interrupt: () => void;
 }
 
-/** Turns the keys that are typed into lines. Keys that come before a question belong to the next one. */
+/** Turns keystrokes into lines. Keystrokes that arrive before a prompt are kept for the next prompt. */
 export class SecretReader implements Terminal {
   #keys: string[] = [];
   #line: string[] = [];
-  #answer: ((secret: string) => void) | undefined;
+  #resolvePrompt: ((secret: string) => void) | undefined;
 
   constructor(private readonly dependencies: SecretReaderDependencies) {}
 
   askSecret(prompt: string): Promise<string> {
     this.dependencies.write(prompt);
     return new Promise((resolve) => {
-      this.#answer = resolve;
+      this.#resolvePrompt = resolve;
       this.#read();
     });
   }
@@ -70,7 +70,7 @@ export class SecretReader implements Terminal {
   }
 
   #read(): void {
-    while (this.#answer !== undefined && this.#keys.length > 0) {
+    while (this.#resolvePrompt !== undefined && this.#keys.length > 0) {
       const key = this.#keys.shift()!;
       if (ENTER.has(key)) this.#finish();
       else if (key === INTERRUPT) this.dependencies.interrupt();
@@ -81,11 +81,11 @@ export class SecretReader implements Terminal {
   }
 
   #finish(): void {
-    const answer = this.#answer;
+    const resolve = this.#resolvePrompt;
     const secret = this.#line.join("");
-    this.#answer = undefined;
+    this.#resolvePrompt = undefined;
     this.#line = [];
     this.dependencies.write("\n");
-    answer?.(secret);
+    resolve?.(secret);
   }
 }

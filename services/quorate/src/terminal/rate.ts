@@ -2,7 +2,11 @@ import { usageError } from "./command-error";
 
 const UNITS: Readonly<Record<string, number>> = { "": 1, k: 2 ** 10, m: 2 ** 20, g: 2 ** 30 };
 
-/** Reads the value of `--rate`, in bytes per second. "0" means no limit. @throws {CommandError} */
+/**
+ * Parses `--rate`, and returns bytes per second. "0" means no limit.
+ *
+ * @throws {CommandError} The value is invalid.
+ */
 export function rateOf(text: string): number {
   const [, number, unit = ""] = /^(\d+(?:\.\d+)?) ?([kmg]?)(?:i?b)?(?:\/s)?$/i.exec(text) ?? [];
   if (number === undefined)

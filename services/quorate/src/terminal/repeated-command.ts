@@ -1,36 +1,41 @@
 import { splitLogin } from "@quorate/base";
 import { commandName, shellWord } from "./command-name";
 
-/** Their values may hold credentials. */
-const WITH_URLS = /^--(?:nats-url|endpoints)(?:=|$)/;
+/** Matches the flags that take URLs, which may contain credentials. */
+const URL_FLAG = /^--(?:nats-url|endpoints)(?:=|$)/;
 
 /**
- * Returns a command line with other flags, for the user to run. It has no password.
+ * Returns a command line with some flags replaced, for the user to run. Passwords are removed.
  *
- * @param words The arguments, without the program.
- * @param dropped Flags that take a value.
+ * @param args The arguments, without the program.
+ * @param dropped The flags to remove. Each takes a value.
  */
 export function repeatedCommand(
-  words: readonly string[],
+  args: readonly string[],
   dropped: readonly string[],
   added: readonly string[],
 ): string {
-  const end = words.includes("--") ? words.indexOf("--") : words.length;
+  const end = args.includes("--") ? args.indexOf("--") : args.length;
   const kept: string[] = [];
-  for (let at = 0; at < end; at += 1) {
-    const [word, before = ""] = [words[at]!, words[at - 1]];
-    if ([...dropped, "--password"].includes(word.split("=")[0]!)) at += word.includes("=") ? 0 : 1;
-    else if (word.startsWith("--user=") || before === "--user") kept.push(word.split(":")[0]!);
-    else if (WITH_URLS.test(word) || (WITH_URLS.test(before) && !before.includes("=")))
-      kept.push(withoutLogins(word));
-    else if (word !== "--yes" || !added.includes(word)) kept.push(word);
+  for (let index = 0; index < end; index += 1) {
+    const arg = args[index]!;
+    const previous = args[index - 1] ?? "";
+    if ([...dropped, "--password"].includes(arg.split("=")[0]!)) index += arg.includes("=") ? 0 : 1;
+    else if (arg.startsWith("--user=") || previous === "--user") kept.push(arg.split(":")[0]!);
+    else if (URL_FLAG.test(arg) || (URL_FLAG.test(previous) && !previous.includes("=")))
+      kept.push(withoutLogins(arg));
+    else if (arg !== "--yes" || !added.includes(arg)) kept.push(arg);
   }
-  return [commandName(), ...[...kept, ...added, ...words.slice(end)].map(shellWord)].join(" ");
+  return [commandName(), ...[...kept, ...added, ...args.slice(end)].map(shellWord)].join(" ");
 }
 
-/** @param word A list of addresses, with or without its `--flag=`. */
-function withoutLogins(word: string): string {
-  const flag = WITH_URLS.exec(word)?.[0] ?? "";
-  const urls = word.slice(flag.length).split(",");
+/**
+ * Removes the credentials from a list of URLs.
+ *
+ * @param arg The list, with or without its `--flag=`.
+ */
+function withoutLogins(arg: string): string {
+  const flag = URL_FLAG.exec(arg)?.[0] ?? "";
+  const urls = arg.slice(flag.length).split(",");
   return flag + urls.map((url) => splitLogin(url).address).join(",");
 }

@@ -1,11 +1,16 @@
 import { ToolExit, usageError } from "./command-error";
 
-/** Reads the value of a flag or an argument. A missing flag counts as 0. @throws {CommandError} */
+/**
+ * Parses a flag or an argument as a whole number. A missing flag counts as 0.
+ *
+ * @throws {CommandError} It isn't a whole number in the range.
+ */
 export function wholeNumber(flag: string, text = "0", { min = 0, max = Infinity } = {}): number {
   // `Number` reads a blank text as 0, but it most likely comes from a variable that isn't set.
   const value = text.trim() === "" ? NaN : Number(text);
   if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
-  const range = max < Infinity ? ` from ${min} to ${max}` : min > -Infinity ? ` of at least ${min}` : "";
+  const lowerBound = min > -Infinity ? ` of at least ${min}` : "";
+  const range = max < Infinity ? ` from ${min} to ${max}` : lowerBound;
   throw usageError(
     `${flag} "${text}" is not a whole number${range}.`,
     flag.startsWith("--") ? ToolExit.FAILED : ToolExit.BAD_ARGUMENTS,

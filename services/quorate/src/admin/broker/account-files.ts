@@ -61,24 +61,24 @@ export function importingAccounts({ account, importers, anyClient }: AccountFlag
  * @throws {CommandError} Only some of the users are managed by `nsc`.
  */
 export function accountFiles(
-  own: { readonly cluster: ClusterName; readonly name: string; readonly logins: readonly BrokerLogin[] },
+  clusterAccount: { readonly cluster: ClusterName; readonly name: string; readonly logins: readonly BrokerLogin[] },
   others: readonly ImportingAccount[],
 ): WrittenFile[] {
-  const servers = own.logins.filter(servesApplications).map(inboxTokenOf);
-  const streams = others.flatMap((other) => accountStreams({ ...own, servers }, other));
-  const unsigned = own.logins.filter((login) => !("isSigned" in login && login.isSigned));
-  if (unsigned.length === 0) return [streamsFile({ ...own, servers }, others)];
-  if (unsigned.length < own.logins.length)
+  const servers = clusterAccount.logins.filter(servesApplications).map(inboxTokenOf);
+  const streams = others.flatMap((other) => accountStreams({ ...clusterAccount, servers }, other));
+  const unsigned = clusterAccount.logins.filter((login) => !("isSigned" in login && login.isSigned));
+  if (unsigned.length === 0) return [streamsFile({ ...clusterAccount, servers }, others)];
+  if (unsigned.length < clusterAccount.logins.length)
     throw usageError(
       `Other users are of nsc, so ${unsigned.map(({ name }) => `${name}.creds`).join(", ")} must be in credentials/, too.`,
     );
   const accountFile = (name: string, account: string, users: string): WrittenFile => ({
     name,
-    text: `# Part of the account ${account}, for the cluster ${own.cluster}. Written by \`quorate broker-config\`: to change it, run that again.\n${users}${streamsText(account, streams)}`,
+    text: `# Part of the account ${account}, for the cluster ${clusterAccount.cluster}. Written by \`quorate broker-config\`: to change it, run that again.\n${users}${streamsText(account, streams)}`,
     use: `include it in the account ${account} of every broker, then reload (nats-server --signal reload)`,
   });
   return [
-    accountFile("permissions.conf", own.name, accountUsersText(own.cluster, own.logins)),
+    accountFile("permissions.conf", clusterAccount.name, accountUsersText(clusterAccount.cluster, clusterAccount.logins)),
     ...others.map(({ name }) => accountFile(`account-${name}.conf`, name, "")),
   ];
 }
@@ -88,8 +88,8 @@ export function servesApplications({ roles }: PlannedLogin): boolean {
 }
 
 /** Returns the list of the exports and imports, for accounts that `nsc` keeps. */
-export function streamsFile(own: ClusterAccount, others: readonly ImportingAccount[]): WrittenFile {
-  const streams = others.flatMap((other) => accountStreams(own, other));
+export function streamsFile(clusterAccount: ClusterAccount, others: readonly ImportingAccount[]): WrittenFile {
+  const streams = others.flatMap((other) => accountStreams(clusterAccount, other));
   return {
     name: "streams.txt",
     text: streams.map(({ from, to, subject }) => `${from} ${to} ${subject}\n`).join(""),

@@ -69,8 +69,8 @@ export class CertificateAuthority {
   /** Returns whether the newest CA has signed this certificate. */
   hasSigned(cert: string): boolean {
     const certificate = new X509Certificate(cert);
-    const own = new X509Certificate(this.#currentPair().cert);
-    return certificate.checkIssued(own) && certificate.verify(own.publicKey);
+    const caCertificate = new X509Certificate(this.#currentPair().cert);
+    return certificate.checkIssued(caCertificate) && certificate.verify(caCertificate.publicKey);
   }
 
   issue(request: Omit<CertificateRequest, "validUntil">, days: number): CertificatePair {

@@ -63,8 +63,8 @@ export async function* backupWrites(
   try {
     const { choice, selection, client } = options;
     const pointChoice = { ...choice, toRevision: `${until}` };
-    await using own = await openOwnBackup(pointChoice, selection.range, client, (histories) => (past = histories));
-    split = yield* readFromOneChain(own, span, options);
+    await using ownBackup = await openOwnBackup(pointChoice, selection.range, client, (histories) => (past = histories));
+    split = yield* readFromOneChain(ownBackup, span, options);
   } catch (error) {
     split = splitOfRefusal(error, span, past);
   }
@@ -77,17 +77,17 @@ export async function* backupWrites(
 
 /** Yields the writes of the span if one chain of backups covers all of it. Otherwise yields nothing, and returns where to split the span. */
 async function* readFromOneChain(
-  own: OwnBackup,
+  ownBackup: OwnBackup,
   span: RevisionSpan,
   options: BackupReading,
 ): AsyncGenerator<PastItem, SpanSplit | undefined> {
   const { choice, selection, since } = options;
   const { until } = span;
-  const { opened } = own;
+  const { opened } = ownBackup;
   const sincePoint = since === undefined ? undefined : timelineOf(opened.history.backups).at(since);
   const after = Math.max(span.after, sincePoint?.revision ?? 0);
   if (after >= until) return undefined;
-  const fork = own.past.find(({ history }) => history === opened.history)?.revision ?? Infinity;
+  const fork = ownBackup.past.find(({ history }) => history === opened.history)?.revision ?? Infinity;
   if (fork < until && choice.history === undefined) return { after, at: fork, gapReason: RESTORED_GAP_REASON };
   const chain = historyStart(opened.point) < until ? opened.point : earlierChain(opened, until);
   if (chain === undefined)
@@ -95,7 +95,7 @@ async function* readFromOneChain(
   if (historyStart(chain) > after) return { after, at: historyStart(chain) };
   const replayed = await replay(opened, chain);
   await using history = replayed.history;
-  own.check(history.lookUp);
+  ownBackup.check(history.lookUp);
   // If a backup is corrupt, the replay may have used other backups, which start later.
   const start = Math.max(after, replayed.start);
   if (start > after) yield { kind: "gap", gap: { after, until: start, why: "A backup is corrupt" } };

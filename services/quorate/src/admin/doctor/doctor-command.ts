@@ -53,7 +53,7 @@ export function doctorCommand(): Command {
     .description("diagnose the health and security of a running cluster, and say what to do first")
     .action(async (flags: OutputFlags) => {
       const format = parseOutputFormat(flags.writeOut);
-      const findings = await withClient({ ...flags, healthIsEnough: true }, async (client, reached) => {
+      const findings = await withClient({ ...flags, healthIsEnough: true }, async (client, connection) => {
         const status = await homeStatus(client);
         const overview = await fetchOverview(client);
         // A leader that has just lost its quorum still reports itself as leader, but serves no other request.
@@ -63,7 +63,7 @@ export function doctorCommand(): Command {
         const probes = await probeMembers(listed ?? overview?.members ?? [], flags, overview);
         const survey = { status, overview, answers: probes };
         const [clusterFindings, splitBrain, keptWrites] = await Promise.all([
-          listed ? examine(client, listed, survey, flags, reached) : leaderlessFindings(survey),
+          listed ? examine(client, listed, survey, flags, connection) : leaderlessFindings(survey),
           status &&
             secondClusterProblem({ status, overview }, probes, (url) =>
               url === undefined ? fetchOverview(client) : overviewAt(url, flags),
@@ -102,16 +102,16 @@ function probeMembers(
 }
 
 /** Returns the findings for a connected member that sees no leader. The other members may have one. Then nothing is wrong with them, and `quorate recover` would cause a split brain. */
-function leaderlessFindings({ status: own, overview, answers: probes }: Survey): Finding[] {
+function leaderlessFindings({ status: ownStatus, overview, answers: probes }: Survey): Finding[] {
   if (overview === undefined) return [noLeaderProblem()];
   const { hasLeader } = situationOf(overview);
   const membersWithLeader = overview.members.filter(({ role, state, clientUrls }) => {
     const status = probes.find(({ url }) => url === clientUrls.join())?.status;
     if (state !== undefined) return hasLeader && role === "leader";
     return (
-      own !== undefined &&
-      status?.clusterId === own.clusterId &&
-      status.memberId !== own.memberId &&
+      ownStatus !== undefined &&
+      status?.clusterId === ownStatus.clusterId &&
+      status.memberId !== ownStatus.memberId &&
       status.leaderId !== 0n
     );
   });
@@ -129,14 +129,14 @@ async function examine(
   listed: readonly Member[],
   survey: Survey,
   flags: OutputFlags,
-  reached: ReachedCluster,
+  connection: ReachedCluster,
 ): Promise<Finding[]> {
   const { overview } = survey;
   const members = listed.map((member) => examineMember(member, survey));
   const [alarms, backups, topologyAdvice] = await Promise.all([
     overview ? [] : client.alarms(),
-    overview?.details?.backups ?? fetchBackupStatus(flags, reached),
-    clusterAdvice(listed, reached, survey.status),
+    overview?.details?.backups ?? fetchBackupStatus(flags, connection),
+    clusterAdvice(listed, connection, survey.status),
   ]);
   // Several raft-nodes may advertise one gateway.
   const urls = [
@@ -150,9 +150,9 @@ async function examine(
       Date.now(),
     ),
     // `quorate dev` configures its broker itself.
-    overview === undefined || reached.isDevelopment || overview.serviceCounts.isDevelopment
+    overview === undefined || connection.isDevelopment || overview.serviceCounts.isDevelopment
       ? []
-      : brokerPingFindings(overview, async () => (reached.servers.length === 0 ? [] : measurePings(flags))),
+      : brokerPingFindings(overview, async () => (connection.servers.length === 0 ? [] : measurePings(flags))),
   ]);
   // Only root gets the quotas with the overview. Other users may list some quotas.
   const quotas = overview?.details?.quotas ? [] : fullQuotaProblems(await readGauges(client));
@@ -198,11 +198,11 @@ async function isAuthEnabled(client: QuorateClient): Promise<boolean | undefined
   }
 }
 
-function examineMember(member: Member, { answers: probes, status: own, overview }: Survey): ExaminedMember {
+function examineMember(member: Member, { answers: probes, status: ownStatus, overview }: Survey): ExaminedMember {
   const { status, silence: failure, needsTlsFiles } =
     probes.find(({ url }) => url === member.clientUrls.join()) ?? {};
   // A gateway without a home member answers for the leader.
-  const isOwn = status?.memberId === member.id && status.clusterId === own?.clusterId;
+  const isOwn = status?.memberId === member.id && status.clusterId === ownStatus?.clusterId;
   const overviewEntry = overview?.members.find(({ id }) => id === hexId(member.id));
   if (needsTlsFiles === true && overviewEntry !== undefined) return { member, status, silence: undefined, seen: overviewEntry };
   return { member, status: isOwn ? status : undefined, silence: failure, seen: overviewEntry };
@@ -213,10 +213,10 @@ function examineMember(member: Member, { answers: probes, status: own, overview 
  *
  * @returns `undefined` at a client address that leads to no broker, and for a development cluster, which needs no backups.
  */
-async function fetchBackupStatus(flags: OutputFlags, reached: ReachedCluster): Promise<ClusterFacts["backups"]> {
-  if (reached.isDevelopment) return undefined;
+async function fetchBackupStatus(flags: OutputFlags, connection: ReachedCluster): Promise<ClusterFacts["backups"]> {
+  if (connection.isDevelopment) return undefined;
   const isInstalled = installationOf(flags) !== undefined;
-  if (reached.servers.length === 0 && !isInstalled) return undefined;
+  if (connection.servers.length === 0 && !isInstalled) return undefined;
   try {
     await using agents = await BrokerConnection.open(flags);
     return await agents.status();

@@ -79,17 +79,17 @@ const RELATION_TEXTS: Readonly<Record<Relation, string>> = {
 /**
  * Detects a split brain: returns a problem if the responses come from more than one cluster.
  *
- * @param own The responses of the connected member.
+ * @param connected The responses of the connected member.
  * @param overviewOf Fetches the overview at a URL, or without a URL from the connected member.
  */
 export async function secondClusterProblem(
-  own: { readonly status: MemberStatus; readonly overview: Overview | undefined },
+  connected: { readonly status: MemberStatus; readonly overview: Overview | undefined },
   probes: readonly Answer[],
   overviewOf: (url?: string) => Promise<Overview | undefined>,
 ): Promise<Problem | undefined> {
-  const { clusterId, leaderId, term } = own.status;
-  const ownCopy = runningCopy(own.status, own.overview);
-  const ownLeader = leaderWithMajority(own.overview);
+  const { clusterId, leaderId, term } = connected.status;
+  const ownCopy = runningCopy(connected.status, connected.overview);
+  const ownLeader = leaderWithMajority(connected.overview);
   const describeConflict = async ({ url, status }: Answer): Promise<string | undefined> => {
     if (status === undefined) return undefined;
     // An overview is expensive, and a member with the same leader in the same term is very unlikely to be in another cluster.

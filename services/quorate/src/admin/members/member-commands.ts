@@ -201,13 +201,13 @@ export function statusCommand(): Command {
       const format = parseOutputFormat(flags.writeOut);
       const { status, advice, sites } = await withClient(
         { ...flags, healthIsEnough: true, isOverviewOptional: true },
-        async (client, reached) => {
+        async (client, connection) => {
           const memberStatus = await client.status();
-          const { servers } = reached;
+          const { servers } = connection;
           return {
             status:
-              servers.length === 0 ? memberStatus : { ...memberStatus, brokers: await brokersAround(servers, reached.tls) },
-            ...(await statusRemarks(client, memberStatus, reached)),
+              servers.length === 0 ? memberStatus : { ...memberStatus, brokers: await brokersAround(servers, connection.tls) },
+            ...(await statusRemarks(client, memberStatus, connection)),
           };
         },
       );

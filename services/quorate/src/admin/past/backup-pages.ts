@@ -49,12 +49,12 @@ export async function* backupPages(
   client: Client,
 ): AsyncGenerator<KeyPage, void> {
   try {
-    await using own = await openOwnBackup(choice, range, client);
-    const { point, state } = own.opened;
+    await using ownBackup = await openOwnBackup(choice, range, client);
+    const { point, state } = ownBackup.opened;
     using rows = new RowProgress(point);
     const check = (lookUp: KeyLookup): void => {
       rows.end();
-      own.check(lookUp);
+      ownBackup.check(lookUp);
     };
     const request = { ...state, scratchDirectory: tmpdir(), check, progress: rows.progress };
     for await (const page of scratchRange(request, { key: range.start, rangeEnd: range.end }))

@@ -20,9 +20,9 @@ export function ownPastIn(
   clusterId: bigint,
   lineage: LineageFacts | undefined,
 ): OwnPast[] {
-  const own = historyOfCluster(histories, { clusterId, mark: lineage?.mark });
+  const ownHistory = historyOfCluster(histories, { clusterId, mark: lineage?.mark });
   const past: OwnPast[] = [];
-  let next = own === undefined ? findSourceHistory(histories, lineage?.source) : { history: own, revision: Infinity };
+  let next = ownHistory === undefined ? findSourceHistory(histories, lineage?.source) : { history: ownHistory, revision: Infinity };
   while (next !== undefined) {
     past.push(next);
     const { source } = next.history;

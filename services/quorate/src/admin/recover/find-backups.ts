@@ -126,10 +126,10 @@ async function findBackupsInTarget(
   });
   const ownHistory = localCluster && historyOfCluster(newest.point.histories, localCluster);
   if ((backup ?? history) !== undefined || ownHistory === newest.point.history) return [newest, ...gaps];
-  const own = [...linksOf(ownHistory?.made ?? []).values()].at(-1)?.backup;
-  if (own === undefined) return [newest, ...gaps];
+  const ownBackup = [...linksOf(ownHistory?.made ?? []).values()].at(-1)?.backup;
+  if (ownBackup === undefined) return [newest, ...gaps];
   const name = `older-${BACKUP}`;
-  const older = await openBackup(name, { ...choice, backup: own.id }, stack).catch((error: unknown) => ({
+  const older = await openBackup(name, { ...choice, backup: ownBackup.id }, stack).catch((error: unknown) => ({
     gap: { name, why: messageOf(error) },
   }));
   return [newest, older, ...gaps];
@@ -149,9 +149,9 @@ function chooseHistory(
   cluster: ClusterIdentity | undefined,
 ): History<Manifest> | undefined {
   const newest = histories.at(-1);
-  const own = cluster && historyOfCluster(histories, cluster);
+  const ownHistory = cluster && historyOfCluster(histories, cluster);
   if (cluster === undefined || newest?.rivals.length === 0) return cluster && newest;
-  return own?.isReplaced === true ? histories.findLast(({ predecessors }) => predecessors.has(own)) : own;
+  return ownHistory?.isReplaced === true ? histories.findLast(({ predecessors }) => predecessors.has(ownHistory)) : ownHistory;
 }
 
 async function openBackup(

@@ -11,7 +11,7 @@ import { ScratchFile } from "../past/scratch-file";
 export interface ValueSpoolOptions {
   /** How many bytes of values stay in memory. Default: 16 MiB, so that a typical undo needs no file. */
   readonly memoryBytes?: number;
-  /** Default: `TMPDIR`. */
+  /** The directory of the temporary file. Default: `TMPDIR`. */
   readonly directory?: string;
 }
 

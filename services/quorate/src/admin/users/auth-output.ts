@@ -24,22 +24,26 @@ import {
 import type { OutputFlags } from "../../connection/cluster-command";
 import { printCall } from "../../connection/printed-call";
 
-// The output is that of etcdctl, which has no tables here.
+// The output of the user, role and auth commands matches etcdctl's. Only the tables are additional.
 
-/** Changes users or roles, and prints that it is done. */
+/** Makes a change to users or roles, and prints `successMessage`. */
 export function printChange(
   flags: OutputFlags,
-  sentence: string,
+  successMessage: string,
   change: (auth: ClusterAuth, options: CallOptions) => Promise<unknown>,
 ): Promise<void> {
   return printCall(
     flags,
     ({ auth }, options) => change(auth, options),
-    (_result, format, header) => renderDone(sentence, format, header),
+    (_result, format, header) => renderDone(successMessage, format, header),
   );
 }
 
-/** @param kind The name of the list in JSON: `users` or `roles`. */
+/**
+ * Formats a list of user or role names.
+ *
+ * @param kind The name of the list in JSON: `users` or `roles`.
+ */
 export function renderNames(
   kind: "users" | "roles",
   names: readonly string[],
@@ -144,22 +148,22 @@ export function renderAuthStatus(
 export function rangeText({ start, end }: KeyRange): string {
   const key = Buffer.from(start).toString();
   if (end === undefined) return key;
-  return isOpen(end) ? `[${key}, <open ended>` : `[${key}, ${Buffer.from(end).toString()})`;
+  return isOpenEnded(end) ? `[${key}, <open ended>` : `[${key}, ${Buffer.from(end).toString()})`;
 }
 
-/** The range of all keys begins with a zero byte. Nobody chose it, so it stays as in etcdctl. */
+/** Formats the keys of a permission. Control characters are escaped, except the zero byte that starts the range of all keys: etcdctl prints it raw, and no user chose it. */
 function permissionLine(range: KeyRange): string {
-  const text = rangeText(range) + prefixNote(range);
+  const text = rangeText(range) + prefixSuffix(range);
   return text === "[\0, <open ended>" ? text : printable(text);
 }
 
-function prefixNote({ start, end }: KeyRange): string {
+function prefixSuffix({ start, end }: KeyRange): string {
   const after = start.length === 0 || end === undefined ? undefined : afterPrefix(start);
   const isPrefix = after !== undefined && end !== undefined && equalBytes(after, end);
   return isPrefix ? ` (prefix ${Buffer.from(start).toString()})` : "";
 }
 
-function isOpen(end: Uint8Array): boolean {
+function isOpenEnded(end: Uint8Array): boolean {
   return end.length === 1 && end[0] === 0;
 }
 

@@ -68,7 +68,7 @@ function grantPermissionCommand(dialect: Dialect): Command {
     .option("--all", "with the key '' and --prefix: confirm that the role may use every key")
     .action(
       async (role: string, text: string, key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags) => {
-        const access = accessOf(text);
+        const access = parseAccess(text);
         if (dialect === "quorate" && key.length === 0 && flags.all !== true)
           throw usageError("The key is empty. To grant every key, give '' --prefix --all.");
         const range = permittedRange(key, end, flags);
@@ -86,16 +86,20 @@ function revokePermissionCommand(): Command {
       .argument("<role>"),
   ).action(async (role: string, key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags) => {
     const range = permittedRange(key, end, flags);
-    const given = rangeText({ ...range, start: key });
-    const what = `${range.end === undefined ? "key" : "range"} ${given}`;
-    await printChange(flags, `Permission of ${what} is revoked from role ${role}`, (auth, options) =>
+    const keys = rangeText({ ...range, start: key });
+    const description = `${range.end === undefined ? "key" : "range"} ${keys}`;
+    await printChange(flags, `Permission of ${description} is revoked from role ${role}`, (auth, options) =>
       auth.revokePermission(role, range, options),
     );
   });
 }
 
-/** @throws {CommandError} */
-function accessOf(text: string): KeyAccess {
+/**
+ * Parses the access of a permission.
+ *
+ * @throws {CommandError} It isn't read, write or readwrite.
+ */
+function parseAccess(text: string): KeyAccess {
   const access = text.toLowerCase();
   if (ACCESSES.includes(access)) return access as KeyAccess;
   throw usageError(`"${text}" is not one of ${ACCESSES.join(", ")}.`);

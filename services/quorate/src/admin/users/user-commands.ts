@@ -69,7 +69,7 @@ function addCommand(): Command {
     readonly noPassword?: boolean;
   }
   const noPassword = new Option("--no-password", "the user can log in only with a client certificate (mTLS)");
-  noPassword.negate = false; // it is no opposite of --password, which belongs to the user who runs the command
+  noPassword.negate = false; // it doesn't negate --password, which is the password of the user who runs the command
   return interactiveOption(clusterCommand("add"))
     .description("add a user; the password is asked for if it is missing")
     .argument("<user>", "NAME or NAME:PASSWORD")
@@ -84,9 +84,9 @@ function addCommand(): Command {
 
   async function newUser(
     text: string,
-    { newUserPassword, noPassword: hasNone = false, interactive = true }: Flags,
+    { newUserPassword, noPassword: hasNoPassword = false, interactive = true }: Flags,
   ): Promise<{ readonly user: string; readonly password: string | undefined }> {
-    if (hasNone) return { user: text, password: undefined };
+    if (hasNoPassword) return { user: text, password: undefined };
     if (newUserPassword) return { user: text, password: newUserPassword };
     const colon = text.indexOf(":");
     if (colon === 0) throw usageError("There is no name before the colon.");
@@ -148,29 +148,29 @@ function interactiveOption(command: Command): Command {
  * @throws {CommandError} It is empty, the two differ, or there is no terminal.
  */
 async function readNewPassword(user: string, isInteractive: boolean): Promise<string> {
-  const password = isInteractive ? await typedTwice(user) : await firstLine();
+  const password = isInteractive ? await promptPasswordTwice(user) : await readFirstLine();
   if (password === "") throw usageError("The new password is empty.");
   return password;
 }
 
-async function typedTwice(user: string): Promise<string> {
-  const answers = await withTerminal(async (terminal) => {
+async function promptPasswordTwice(user: string): Promise<string> {
+  const entries = await withTerminal(async (terminal) => {
     const first = await terminal.askSecret(`Password of ${user}: `);
     return [first, await terminal.askSecret(`Type password of ${user} again for confirmation: `)];
   });
-  if (answers === undefined)
+  if (entries === undefined)
     throw new CommandError(
       "There is no terminal to ask for the new password. Give it on standard input, with --interactive=false.",
       2,
     );
-  const [first = "", second] = answers;
+  const [first = "", second] = entries;
   if (first !== second) throw usageError("The two passwords are different.");
   return first;
 }
 
 const PASSWORD_LINE_BYTES_MAX = 64 * 1024;
 
-async function firstLine(): Promise<string> {
+async function readFirstLine(): Promise<string> {
   // As in Node's readline, a CR ends the line too, and bytes that aren't UTF-8 are replaced.
   for await (const line of inputLines(PASSWORD_LINE_BYTES_MAX))
     return Buffer.from(wordBytes(line)).toString().split("\r")[0]!;

@@ -6,9 +6,9 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, textLines } from "../../output/output-format";
 
-/** The test of a store may take a minute. */
-const CHANGE_MS = 90_000;
-/** All voters learn of a change and read the new object within some round trips. */
+/** The timeout of a witness change. Testing the new store may take a minute. */
+const CHANGE_TIMEOUT_MS = 90_000;
+/** How long to wait for a change to take effect. All voters learn of it and read the new object within a few round trips. */
 const SETTLE_MS = 5000;
 const POLL_MS = 100;
 
@@ -35,14 +35,14 @@ export function witnessCommand(): Command {
           .description("test a store with all voters, and set the witness or move it there")
           .argument("<address>", "s3://BUCKET/PREFIX or file:///DIRECTORY, as the members reach it")
           .action((address: string, flags: OutputFlags) =>
-            change(flags, ({ membership }, timeoutMs) => membership.setWitness(address, { timeoutMs })),
+            changeWitness(flags, ({ membership }, timeoutMs) => membership.setWitness(address, { timeoutMs })),
           ),
       )
       .addCommand(
         clusterCommand("remove")
           .description("remove the witness, so that writes need a majority again")
           .action((flags: OutputFlags) =>
-            change(flags, ({ membership }, timeoutMs) => membership.removeWitness({ timeoutMs })),
+            changeWitness(flags, ({ membership }, timeoutMs) => membership.removeWitness({ timeoutMs })),
           ),
       )
   );
@@ -55,19 +55,19 @@ async function show(flags: OutputFlags): Promise<void> {
   );
 }
 
-async function change(
+async function changeWitness(
   flags: OutputFlags,
-  order: (client: QuorateClient, timeoutMs: number) => Promise<void>,
+  request: (client: QuorateClient, timeoutMs: number) => Promise<void>,
 ): Promise<void> {
   const overview = await withClient(flags, async (client) => {
-    // Without a leader, the order would wait for its whole time.
+    // Fail fast if there is no leader. The change request would wait for its whole timeout.
     await client.members();
-    await order(client, CHANGE_MS);
+    await request(client, CHANGE_TIMEOUT_MS);
     for (const deadline = systemClock.now() + SETTLE_MS; ; await pause(POLL_MS)) {
-      const found = await client.inspection.overview();
-      const { state, faults = [] } = witnessOf(found.members) ?? {};
+      const current = await client.inspection.overview();
+      const { state, faults = [] } = witnessOf(current.members) ?? {};
       const isChanging = (state === "changing" || state === "unknown") && faults.length === 0;
-      if (!isChanging || systemClock.now() >= deadline) return found;
+      if (!isChanging || systemClock.now() >= deadline) return current;
     }
   });
   print(overview, flags);
