@@ -7,7 +7,7 @@
 // - origin: the state that a restore or `--force-new-cluster` began with. That replaces nothing, because the original may still run.
 // - lineage: a cluster's identity, with its ancestors and its origin.
 
-/** Terms of this library: ¶ The identity of a cluster, which distinguishes it from all others, even from those with the same name and data. Bootstrap, takeover, restore, `--force-new-cluster` and `quorate recover` each create a new identity. */
+/** The identity of a cluster, which distinguishes it from all others, even from those with the same name and data. Bootstrap, takeover, restore, `--force-new-cluster` and `quorate recover` each create a new identity. */
 export interface ClusterIdentity {
   readonly clusterId: bigint;
   /** A nonce that distinguishes two clusters with the same cluster id, which flags and etcd's restore can repeat. It has 32 bits, and is never 0. `undefined`: the cluster has none, as when its cluster id is random. Then the cluster id alone counts. */
@@ -44,7 +44,7 @@ export interface Ancestor extends ClusterIdentity {
 export interface RecoveryId {
   /** The cluster that the recovery has made. */
   readonly clusterId: bigint;
-  /** When the operator confirmed the intent. See {@link lastRecoveryTime}. */
+  /** When the operator confirmed the intent. See {@link recoveryConfirmedAt}. */
   readonly orderedAt: number;
 }
 

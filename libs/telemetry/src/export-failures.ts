@@ -2,22 +2,22 @@ import { hideCredentials, systemClock, type Clock } from "@quorate/base";
 import type { LogFacts, Logger } from "./logger";
 import type { Signal } from "./otlp-settings";
 
-/** Each warning is logged once in this time. The warning is exported too, so without a limit each failure would cause the next. */
-const WARNING_EVERY_MS = 10 * 60_000;
+/** Each warning is logged at most once in this interval. The warning is exported too, so without a limit each failure would cause the next. */
+const WARNING_INTERVAL_MS = 10 * 60_000;
 /** A collector counts as failing for this long after a failure. */
 const FAILING_MS = 60_000;
 
-/** The `partial_success` of an export. With a count of 0 it is only a warning of the collector. */
+/** The `partial_success` of an OTLP response. If nothing was rejected, it is only a warning from the collector. */
 export interface ExportNotice {
   readonly count: number;
   readonly reason: string;
 }
 
-/** Counts and logs what did not reach a collector. */
+/** Counts and logs the telemetry that did not reach a collector. */
 export class ExportFailures {
-  /** Spans, log records, and rejected data points. A lost export of metrics doesn't count: the next one makes up for it. */
+  /** How many spans and log records were dropped, and how many data points were rejected. A failed export of metrics doesn't count, because the next one makes up for it. */
   readonly dropped = { traces: 0, logs: 0, metrics: 0 };
-  /** `startLog` sets the log of the process. */
+  /** The logger of the process. `startLog` sets it. */
   logger: Pick<Logger, "warn"> | undefined;
   readonly #warnedAt = new Map<string, number>();
   readonly #failedAt = new Map<string, number>();
@@ -29,24 +29,24 @@ export class ExportFailures {
     this.#warn(`cannot export ${signal} to the collector`, url, { reason });
   }
 
-  note(signal: Signal, url: string, notice: ExportNotice): void {
-    const { reason } = notice;
-    this.dropped[signal] += notice.count;
-    const what = notice.count === 0 ? "warns about" : "has rejected some of";
-    this.#warn(`the collector ${what} the ${signal}`, url, { rejected: notice.count, reason });
+  note(signal: Signal, url: string, partialSuccess: ExportNotice): void {
+    const { reason } = partialSuccess;
+    this.dropped[signal] += partialSuccess.count;
+    const verb = partialSuccess.count === 0 ? "warns about" : "has rejected some of";
+    this.#warn(`the collector ${verb} the ${signal}`, url, { rejected: partialSuccess.count, reason });
   }
 
   isFailing(url: string): boolean {
     return this.clock.now() - (this.#failedAt.get(new URL(url).origin) ?? -Infinity) < FAILING_MS;
   }
 
-  #warn(message: string, url: string, facts: LogFacts): void {
+  #warn(message: string, url: string, fields: LogFacts): void {
     const now = this.clock.now();
-    if (now - (this.#warnedAt.get(message) ?? -Infinity) < WARNING_EVERY_MS) return;
+    if (now - (this.#warnedAt.get(message) ?? -Infinity) < WARNING_INTERVAL_MS) return;
     this.#warnedAt.set(message, now);
-    this.logger?.warn(message, { url: hideCredentials(url), ...facts });
+    this.logger?.warn(message, { url: hideCredentials(url), ...fields });
   }
 }
 
-/** Those of this process. */
+/** The export failures of this process. */
 export const EXPORT_FAILURES = new ExportFailures(systemClock);

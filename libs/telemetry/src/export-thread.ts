@@ -1,6 +1,4 @@
-// The last lines of a log say why its process ends, and most exits are immediate: after a broken invariant the event loop must not run
-// again. So another thread exports, and the exiting thread blocks for a short time until that one is done. It also keeps the encoding of
-// metrics away from Raft and from requests.
+// Exports logs and metrics from a worker thread. The last lines of a log say why its process exits, and most exits are immediate: after a broken invariant the event loop must not run again. So another thread exports, and the exiting thread blocks briefly until that one is done. The thread also keeps the encoding of metrics away from Raft and from requests.
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { ExportFailures, ExportNotice } from "./export-failures";
@@ -14,10 +12,10 @@ export type ExportRequest =
   /** The thread sets `begun` at once, and `done` when it has sent everything. */
   | { readonly kind: "flush"; readonly begun: Int32Array; readonly done: Int32Array };
 
-/** The end of one export. */
+/** The result of one export. */
 export interface ExportOutcome {
   readonly signal: "metrics" | "logs";
-  /** The number of log lines in it. */
+  /** The number of log lines in the export. */
   readonly lines: number;
   readonly failure: string | undefined;
 }
@@ -27,21 +25,21 @@ export interface ThreadNotice {
   readonly notice: ExportNotice;
 }
 
-/** The characters of all lines that may wait for the collector. */
-const WAITING_LENGTH_MAX = 2 * 1024 * 1024;
-/** How long an exit waits for the collector, and for one that has just failed. */
+/** The limit on the total length of the log lines that are queued for the collector, in characters. */
+const QUEUED_LENGTH_MAX = 2 * 1024 * 1024;
+/** How long an exit waits for the collector: usually, and if it has failed recently. */
 const EXIT_WAIT_MS = { usual: 1000, failing: 200 } as const;
 /** How long an exit waits for the thread itself. With little CPU, a start can fail before the thread has loaded its code. */
 const THREAD_START_MS = 3000;
-/** V8's default would let new objects alone take 48 MiB. */
-const HEAP = { maxYoungGenerationSizeMb: 3, maxOldGenerationSizeMb: 128 } as const;
+/** The heap limits of the worker. V8's default would let the young generation alone take 48 MiB. */
+const WORKER_HEAP_LIMITS = { maxYoungGenerationSizeMb: 3, maxOldGenerationSizeMb: 128 } as const;
 
 /** Passes log lines and metrics to the thread that exports them. */
 export class ExportThread implements LogDestination {
   #worker: Worker | undefined;
-  /** The length of each line whose export has not ended, the oldest first. */
-  readonly #waiting: number[] = [];
-  #waitingLength = 0;
+  /** The length of each line whose export has not finished, the oldest first. */
+  readonly #queuedLengths: number[] = [];
+  #totalQueuedLength = 0;
 
   constructor(
     private readonly settings: OtlpSettings,
@@ -49,11 +47,11 @@ export class ExportThread implements LogDestination {
   ) {
     // In a bundle, `__dirname` is the directory of the program.
     const entry = join(__dirname, "threads", "otlp-thread.js");
-    this.#worker = new Worker(entry, { name: "otlp", workerData: settings, resourceLimits: HEAP })
+    this.#worker = new Worker(entry, { name: "otlp", workerData: settings, resourceLimits: WORKER_HEAP_LIMITS })
       .on("message", (message: ExportOutcome | ThreadNotice) => {
         if ("notice" in message)
           failures.note(message.signal, settings[message.signal]!.collector.url, message.notice);
-        else this.#ended(message);
+        else this.#onExportFinished(message);
       })
       .on("error", (error) => {
         this.#worker = undefined;
@@ -67,19 +65,22 @@ export class ExportThread implements LogDestination {
 
   write(line: string): void {
     const isFull =
-      this.#waiting.length >= (this.settings.logs?.batching.maxQueueSize ?? 0) ||
-      this.#waitingLength + line.length > WAITING_LENGTH_MAX;
-    if (isFull || this.#worker === undefined) return void (this.failures.dropped.logs += 1);
-    this.#waiting.push(line.length);
-    this.#waitingLength += line.length;
+      this.#queuedLengths.length >= (this.settings.logs?.batching.maxQueueSize ?? 0) ||
+      this.#totalQueuedLength + line.length > QUEUED_LENGTH_MAX;
+    if (isFull || this.#worker === undefined) {
+      this.failures.dropped.logs += 1;
+      return;
+    }
+    this.#queuedLengths.push(line.length);
+    this.#totalQueuedLength += line.length;
     this.#post({ kind: "line", line });
   }
 
-  sendMetrics(page: MetricPage): void {
-    this.#post({ kind: "metrics", page });
+  sendMetrics(snapshot: MetricPage): void {
+    this.#post({ kind: "metrics", page: snapshot });
   }
 
-  /** Blocks until everything is sent, or the time is over. Only for a process that ends. */
+  /** Blocks until everything is sent, or until a timeout. Call it only when the process exits. */
   flush(): void {
     if (this.#worker === undefined) return;
     const begun = sharedFlag();
@@ -94,8 +95,8 @@ export class ExportThread implements LogDestination {
     this.#worker?.postMessage(request);
   }
 
-  #ended({ signal, lines, failure }: ExportOutcome): void {
-    for (const length of this.#waiting.splice(0, lines)) this.#waitingLength -= length;
+  #onExportFinished({ signal, lines, failure }: ExportOutcome): void {
+    for (const length of this.#queuedLengths.splice(0, lines)) this.#totalQueuedLength -= length;
     if (failure === undefined) return;
     this.failures.dropped.logs += lines;
     this.failures.report(signal, this.settings[signal]!.collector.url, failure);

@@ -26,11 +26,11 @@ export function exporterOptions(collector: Collector): ExporterOptions {
 }
 
 function agentOptions({ timeoutMs, proxy }: Collector): AgentOptions {
-  // The SDK's own timeout begins only once a connection stands.
+  // The agent needs a timeout, because the SDK's own starts only once the connection is established.
   return { keepAlive: true, timeout: timeoutMs, ...throughProxy(proxy) };
 }
 
-/** Says why an export has failed. It leaves out the collector's own words, which may repeat a header. */
+/** Says why an export has failed. It leaves out the collector's response text, which may echo a secret header. */
 export function exportFailureText(error: Error, { proxy }: Pick<Collector, "proxy">): string {
   const { code } = error as { code?: number | string };
   const text =
@@ -42,10 +42,7 @@ export function exportFailureText(error: Error, { proxy }: Pick<Collector, "prox
     : `${text}. The export went through a proxy: to go around it, add the collector to NO_PROXY`;
 }
 
-/**
- * Reads the certificates for each connection, so renewed files apply, and an unreadable file fails the export. The SDK reads them only
- * once, and trusts the system's authorities if it can't read the given one.
- */
+/** An HTTPS agent that reads the certificates for each connection, so that renewed files apply, and an unreadable file fails the export. The SDK reads them only once, and trusts the system's CAs if it can't read the given one. */
 class TlsAgent extends HttpsAgent {
   constructor(private readonly collector: Collector) {
     // A resumed session would keep a certificate that has been replaced.
@@ -58,10 +55,10 @@ class TlsAgent extends HttpsAgent {
   ): undefined {
     this.#certificates()
       .then((certificates) => {
-        const all = { ...options, ...certificates };
-        // Through a proxy, Node calls back once the tunnel stands.
-        if (this.collector.proxy !== undefined) super.createConnection(all, done);
-        else done?.(null, connect(all as ConnectionOptions));
+        const tlsOptions = { ...options, ...certificates };
+        // With a proxy, Node calls back once the tunnel is established.
+        if (this.collector.proxy !== undefined) super.createConnection(tlsOptions, done);
+        else done?.(null, connect(tlsOptions as ConnectionOptions));
       })
       .catch((error: unknown) => done?.(asError(error), undefined as never));
   }
@@ -73,15 +70,15 @@ class TlsAgent extends HttpsAgent {
         "OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and OTEL_EXPORTER_OTLP_CLIENT_KEY must be set together",
       );
     return {
-      ca: await contentOf(ca, "CERTIFICATE"),
-      cert: await contentOf(cert, "CLIENT_CERTIFICATE"),
-      key: await contentOf(key, "CLIENT_KEY"),
+      ca: await readPemFile(ca, "CERTIFICATE"),
+      cert: await readPemFile(cert, "CLIENT_CERTIFICATE"),
+      key: await readPemFile(key, "CLIENT_KEY"),
     };
   }
 }
 
-/** The error leaves out the path, because someone may have put the key itself into the variable. */
-async function contentOf(path: string | undefined, setting: string): Promise<Buffer | undefined> {
+/** Reads a certificate or key file. The error leaves out the path, because someone may have put the key itself into the variable. */
+async function readPemFile(path: string | undefined, setting: string): Promise<Buffer | undefined> {
   if (path === undefined) return undefined;
   return await readSmallFileAsync(path).catch((error: unknown) => {
     const { code } = error as NodeJS.ErrnoException;

@@ -1,6 +1,4 @@
-// OpenTelemetry demands a `service.instance.id` that no other process has, and many clusters have a member `m1`. A random id would do, but
-// it would begin new time series at each restart. The member's id isn't known when the log starts. The time at which its data directory
-// was created is known, and is as good as a stored random number. A start before the directory exists gets a random id.
+// OpenTelemetry requires a `service.instance.id` that is unique to a process, but many clusters have a member `m1`. A random id would start new time series at each restart, and the member id isn't known yet when logging starts. So the id is derived from the creation time of the data directory, which is as good as a stored random number. A process that starts before the directory exists gets a random id.
 import { hash, randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import { hostname } from "node:os";
@@ -9,11 +7,11 @@ let suffix: string | undefined;
 
 /** Returns the id of this process, such as `m1-3f9a61c2`. The first call decides the suffix, so that all signals have the same. */
 export function instanceId(name: string, dataDir?: string): string {
-  suffix ??= hash("sha256", originOf(dataDir) ?? randomUUID()).slice(0, 8);
+  suffix ??= hash("sha256", directoryFingerprint(dataDir) ?? randomUUID()).slice(0, 8);
   return `${name}-${suffix}`;
 }
 
-function originOf(dataDir: string | undefined): string | undefined {
+function directoryFingerprint(dataDir: string | undefined): string | undefined {
   if (dataDir === undefined) return undefined;
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs once, at the start

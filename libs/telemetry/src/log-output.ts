@@ -10,13 +10,13 @@ import { backgroundClock } from "@quorate/base";
  * from ending.
  */
 
-const WAITING_BYTES_MAX = 1024 * 1024;
+const BUFFERED_BYTES_MAX = 1024 * 1024;
 /** The time until a full pipe is tried again. */
-const FULL_PIPE_MS = 20;
+const FULL_PIPE_RETRY_MS = 20;
 /** The time until any other failed write is tried again. */
-const FAILED_MS = 1000;
-/** How long a process that ends waits for the reader of its pipe. */
-const LAST_LINES_MS = 500;
+const FAILURE_RETRY_MS = 1000;
+/** How long an exiting process waits for the reader of its pipe. */
+const FLUSH_TIMEOUT_MS = 500;
 
 let droppedLines = 0;
 
@@ -29,11 +29,11 @@ export function droppedLogLines(): number {
 export class LogOutput {
   readonly #descriptor: number;
   readonly #isFile: boolean;
-  readonly #waiting: Buffer[] = [];
-  #waitingBytes = 0;
-  /** True while a write is under way or due. */
+  readonly #buffered: Buffer[] = [];
+  #bufferedBytes = 0;
+  /** True while a write is in progress or scheduled. */
   #isBusy = false;
-  /** The lines that were dropped since the log last said so. */
+  /** How many lines were dropped since the log last reported a drop. */
   #dropped = 0;
 
   /**
@@ -47,55 +47,56 @@ export class LogOutput {
   ) {
     const descriptor = typeof target === "number" ? target : openSync(target, "a");
     this.#isFile = fstatSync(descriptor).isFile();
-    this.#descriptor = this.#isFile ? descriptor : withoutBlocking(descriptor);
+    this.#descriptor = this.#isFile ? descriptor : reopenNonBlocking(descriptor);
   }
 
   write(line: string): void {
     const bytes = Buffer.from(line);
-    if (this.#dropped > 0 || this.#waitingBytes + bytes.length > WAITING_BYTES_MAX) {
+    if (this.#dropped > 0 || this.#bufferedBytes + bytes.length > BUFFERED_BYTES_MAX) {
       this.#dropped += 1;
       droppedLines += 1;
     } else {
-      this.#waiting.push(bytes);
-      this.#waitingBytes += bytes.length;
+      this.#buffered.push(bytes);
+      this.#bufferedBytes += bytes.length;
     }
     if (this.#isBusy) return;
     this.#isBusy = true;
-    // The lines of one turn share a write, so that `flush` keeps their order.
-    if (this.#isFile) setImmediate(() => this.#next());
-    else this.#next();
+    // The lines of one event loop iteration share a write, so that `flush` keeps their order.
+    if (this.#isFile) setImmediate(() => this.#writeNext());
+    else this.#writeNext();
   }
 
-  /** Writes the waiting lines now, because the process ends. The last ones say why. */
+  /** Writes the buffered lines synchronously, because the process is exiting. The last lines say why. */
   flush(): void {
-    const giveUpAt = performance.now() + LAST_LINES_MS;
-    let rest = Buffer.concat(this.#waiting.splice(0));
-    this.#waitingBytes -= rest.length;
-    while (rest.length > 0 && performance.now() < giveUpAt) {
-      const { error, written } = tryWrite(this.#descriptor, rest);
+    const deadline = performance.now() + FLUSH_TIMEOUT_MS;
+    let remaining = Buffer.concat(this.#buffered.splice(0));
+    this.#bufferedBytes -= remaining.length;
+    while (remaining.length > 0 && performance.now() < deadline) {
+      const { error, written } = tryWrite(this.#descriptor, remaining);
       if (error !== null && error.code !== "EAGAIN") return;
-      if (error !== null) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, FULL_PIPE_MS);
-      rest = rest.subarray(written);
+      if (error !== null) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, FULL_PIPE_RETRY_MS);
+      remaining = remaining.subarray(written);
     }
   }
 
-  #next(): void {
-    const chunk = this.#waiting.length === 1 ? this.#waiting.pop()! : Buffer.concat(this.#waiting.splice(0));
+  #writeNext(): void {
+    const chunk = this.#buffered.length === 1 ? this.#buffered.pop()! : Buffer.concat(this.#buffered.splice(0));
     if (this.#isFile)
-      return write(this.#descriptor, chunk, (error, written) => this.#wrote(chunk, error, written));
+      return write(this.#descriptor, chunk, (error, written) => this.#onWritten(chunk, error, written));
     const { error, written } = tryWrite(this.#descriptor, chunk);
-    this.#wrote(chunk, error, written);
+    this.#onWritten(chunk, error, written);
   }
 
-  #wrote(chunk: Buffer, error: NodeJS.ErrnoException | null, written: number): void {
-    const done = error === null ? written : 0;
-    this.#waitingBytes -= done;
-    if (done < chunk.length) this.#waiting.unshift(chunk.subarray(done));
-    if (error !== null)
-      return void backgroundClock.setTimer(error.code === "EAGAIN" ? FULL_PIPE_MS : FAILED_MS, () =>
-        this.#next(),
-      );
-    if (this.#waiting.length > 0) return this.#next();
+  #onWritten(chunk: Buffer, error: NodeJS.ErrnoException | null, written: number): void {
+    const writtenBytes = error === null ? written : 0;
+    this.#bufferedBytes -= writtenBytes;
+    if (writtenBytes < chunk.length) this.#buffered.unshift(chunk.subarray(writtenBytes));
+    if (error !== null) {
+      const retryMs = error.code === "EAGAIN" ? FULL_PIPE_RETRY_MS : FAILURE_RETRY_MS;
+      backgroundClock.setTimer(retryMs, () => this.#writeNext());
+      return;
+    }
+    if (this.#buffered.length > 0) return this.#writeNext();
     this.#isBusy = false;
     const dropped = this.#dropped;
     this.#dropped = 0;
@@ -114,15 +115,15 @@ function tryWrite(
   }
 }
 
-/** Opens the pipe or terminal once more, because other processes may share the descriptor and change its mode. */
-function withoutBlocking(descriptor: number): number {
+/** Returns a non-blocking descriptor for a pipe or terminal. It opens a new one, because other processes may share the given descriptor and change its mode. */
+function reopenNonBlocking(descriptor: number): number {
   try {
     return openSync(
       `/proc/self/fd/${descriptor}`,
       constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY,
     );
   } catch {
-    // A socket can't be opened, nor the pipe of another user. Node changes the mode when it makes its own stream.
+    // A socket can't be reopened, nor can another user's pipe. But Node makes the descriptor non-blocking when it creates `process.stdout` or `process.stderr`.
     if (descriptor === 1) return process.stdout.fd;
     return descriptor === 2 ? process.stderr.fd : descriptor;
   }

@@ -8,23 +8,20 @@ import { RepeatedLines } from "./repeated-lines";
 
 export type LogLevel = "trace" | "debug" | "info" | "warn" | "error" | "silent";
 
-/**
- * Fields beside the message. `error` is written with its stack and causes. A bigint is an id and is written in hex.
- * `traceparent` links the record to a span.
- */
+/** The structured fields of a log record. `error` is written with its stack and causes. A bigint is an id and is written in hex. `traceparent` links the record to a span. */
 export type LogFacts = Readonly<Record<string, unknown>>;
 
-/** Writes the log of a service. The message is constant; values that vary go into the facts. */
+/** A structured logger. The message is constant, and values that vary go into the fields. */
 export interface Logger {
-  trace(message: string, facts?: LogFacts): void;
-  debug(message: string, facts?: LogFacts): void;
-  info(message: string, facts?: LogFacts): void;
-  warn(message: string, facts?: LogFacts): void;
-  error(message: string, facts?: LogFacts): void;
-  /** Check this first if the facts are expensive to collect. */
+  trace(message: string, fields?: LogFacts): void;
+  debug(message: string, fields?: LogFacts): void;
+  info(message: string, fields?: LogFacts): void;
+  warn(message: string, fields?: LogFacts): void;
+  error(message: string, fields?: LogFacts): void;
+  /** Whether records of this level are written. Check this first if the fields are expensive to collect. */
   isEnabled(level: Exclude<LogLevel, "silent">): boolean;
-  /** Returns a logger that adds `facts` to every record. */
-  child(facts: LogFacts): Logger;
+  /** Returns a logger that adds `fields` to every record. */
+  child(fields: LogFacts): Logger;
 }
 
 export interface LoggerOptions {
@@ -40,7 +37,7 @@ export interface LoggerOptions {
    * output. Default: standard output.
    */
   readonly outputs?: readonly string[];
-  /** Also gets each line, always as JSON. */
+  /** A second destination that also gets each line, always as JSON. */
   readonly copy?: LogDestination | undefined;
 }
 
@@ -49,16 +46,16 @@ export interface LogDestination {
   write(line: string): void;
 }
 
-/** Each writes the lines that a logger of this process still holds. */
-const flushes: (() => void)[] = [];
+/** The functions that write out the buffered lines of this process's loggers. */
+const flushCallbacks: (() => void)[] = [];
 
-/** Writes all lines that wait. It runs by itself when the process exits, but not when another program replaces it. */
+/** Writes all buffered lines. It runs automatically when the process exits, but not when `execve` replaces it. */
 export function flushLogs(): void {
-  for (const flush of flushes) flush();
+  for (const flush of flushCallbacks) flush();
 }
 
 export function flushAtExit(flush: () => void): void {
-  if (flushes.push(flush) === 1) process.on("exit", flushLogs);
+  if (flushCallbacks.push(flush) === 1) process.on("exit", flushLogs);
 }
 
 /** Makes a logger for standard output or `destination`. It never waits for its output, and never throws because of it. */
@@ -76,12 +73,12 @@ export function createLogger(options: LoggerOptions, destination?: LogDestinatio
   };
   const repeats = new RepeatedLines(backgroundClock);
   if (destination === undefined) flushAtExit(() => repeats.summarize());
-  const stream = streamFor(options, destination, (lines) =>
+  const stream = createLogStream(options, destination, (lines) =>
     logger.warn("the log could not be written, and lines were dropped", { lines }),
   );
-  const { copy } = options;
+  const { copy: mirror } = options;
   const logger: Logger = new PinoLogger(
-    pino(settings, copy === undefined ? stream : allOf([stream, copy])),
+    pino(settings, mirror === undefined ? stream : teeStreams([stream, mirror])),
     repeats,
     {
       service: options.service,
@@ -97,100 +94,104 @@ function serializedError(error: unknown): unknown {
   return pino.stdSerializers.errWithCause(error.cause === undefined ? asError(error) : error);
 }
 
-/** Merges the facts itself. A child logger of pino would repeat a key in the line, and some log stores refuse such JSON. */
+/** Adapts pino to {@link Logger}. It merges the fields of child loggers itself, because pino would repeat a key in the line, and some log stores refuse such JSON. */
 class PinoLogger implements Logger {
   readonly #pino: pino.Logger;
   readonly #repeats: RepeatedLines;
-  readonly #facts: LogFacts;
+  readonly #fields: LogFacts;
 
-  constructor(logger: pino.Logger, repeats: RepeatedLines, facts: LogFacts) {
+  constructor(logger: pino.Logger, repeats: RepeatedLines, fields: LogFacts) {
     this.#pino = logger;
     this.#repeats = repeats;
-    this.#facts = facts;
+    this.#fields = fields;
   }
 
-  trace(message: string, facts?: LogFacts): void {
-    this.#write("trace", message, facts);
+  trace(message: string, fields?: LogFacts): void {
+    this.#write("trace", message, fields);
   }
 
-  debug(message: string, facts?: LogFacts): void {
-    this.#write("debug", message, facts);
+  debug(message: string, fields?: LogFacts): void {
+    this.#write("debug", message, fields);
   }
 
-  info(message: string, facts?: LogFacts): void {
-    this.#write("info", message, facts);
+  info(message: string, fields?: LogFacts): void {
+    this.#write("info", message, fields);
   }
 
-  warn(message: string, facts?: LogFacts): void {
-    this.#write("warn", message, facts);
+  warn(message: string, fields?: LogFacts): void {
+    this.#write("warn", message, fields);
   }
 
-  error(message: string, facts?: LogFacts): void {
-    this.#write("error", message, facts);
+  error(message: string, fields?: LogFacts): void {
+    this.#write("error", message, fields);
   }
 
   isEnabled(level: Exclude<LogLevel, "silent">): boolean {
     return this.#pino.isLevelEnabled(level);
   }
 
-  child(facts: LogFacts): Logger {
-    return new PinoLogger(this.#pino, this.#repeats, { ...this.#facts, ...facts });
+  child(fields: LogFacts): Logger {
+    return new PinoLogger(this.#pino, this.#repeats, { ...this.#fields, ...fields });
   }
 
-  #write(level: Exclude<LogLevel, "silent">, message: string, facts: LogFacts | undefined): void {
+  #write(level: Exclude<LogLevel, "silent">, message: string, fields: LogFacts | undefined): void {
     if (!this.isEnabled(level)) return;
-    const record = withHexIds({ ...this.#facts, ...facts });
+    const record = withHexIds({ ...this.#fields, ...fields });
     const writeRepeats = (repeats: number): void => this.#pino[level]({ ...record, repeats }, message);
-    // Whoever asks for debugging lines wants each of them.
-    const isHeldBack =
+    // Trace and debug lines are never deduplicated, because whoever enables them wants each one.
+    const isSuppressed =
       level !== "trace" &&
       level !== "debug" &&
-      this.#repeats.holdsBack(lineOf(message, record), level === "warn" ? message : undefined, writeRepeats);
-    if (!isHeldBack) this.#pino[level](record, message);
+      this.#repeats.holdsBack(deduplicationKey(message, record), level === "warn" ? message : undefined, writeRepeats);
+    if (!isSuppressed) this.#pino[level](record, message);
   }
 }
 
-/** Returns a text that is equal for equal records, also of different traces. */
-function lineOf(message: string, record: LogFacts): string {
-  const facts = Object.values<unknown>({ ...record, traceparent: undefined }).map((value) =>
+/** Returns a key that is equal for equal records, even if they belong to different traces. */
+function deduplicationKey(message: string, record: LogFacts): string {
+  const values = Object.values<unknown>({ ...record, traceparent: undefined }).map((value) =>
     value instanceof Error ? value.message : inspect(value, { breakLength: Infinity }),
   );
-  return `${message} ${facts.join(" ")}`;
+  return `${message} ${values.join(" ")}`;
 }
 
-/** @param recovered See {@link LogOutput}. */
-function streamFor(
+/**
+ * Creates the stream that pino writes to.
+ *
+ * @param onRecovered See {@link LogOutput}.
+ */
+function createLogStream(
   options: LoggerOptions,
   destination: LogDestination | undefined,
-  recovered: (dropped: number) => void,
+  onRecovered: (dropped: number) => void,
 ): pino.DestinationStream {
   if (destination !== undefined) return options.pretty === true ? prettyStream(destination) : destination;
-  const outputs = [...new Set((options.outputs ?? ["stdout"]).map(fileOf))];
-  const [only] = outputs;
-  if (outputs.length === 1 && typeof only === "number" && (options.pretty ?? isatty(only)))
-    return prettyStream(outputStream(only, recovered), pretty.isColorSupported);
-  const streams = outputs.map((dest) => outputStream(dest, recovered));
-  const all = streams.length === 1 ? streams[0]! : allOf(streams);
-  return options.pretty === true ? prettyStream(all) : all;
+  const outputs = [...new Set((options.outputs ?? ["stdout"]).map(resolveOutput))];
+  const [firstOutput] = outputs;
+  if (outputs.length === 1 && typeof firstOutput === "number" && (options.pretty ?? isatty(firstOutput)))
+    return prettyStream(outputStream(firstOutput, onRecovered), pretty.isColorSupported);
+  const streams = outputs.map((dest) => outputStream(dest, onRecovered));
+  const combined = streams.length === 1 ? streams[0]! : teeStreams(streams);
+  return options.pretty === true ? prettyStream(combined) : combined;
 }
 
-function allOf(streams: readonly LogDestination[]): LogDestination {
+function teeStreams(streams: readonly LogDestination[]): LogDestination {
   return { write: (line) => streams.forEach((stream) => stream.write(line)) };
 }
 
-const LAYOUT = {
+const PRETTY_OPTIONS = {
   ignore: "pid,hostname,service,name",
   messageKey: "message",
   errorLikeObjectKeys: ["error"],
 };
 
-/** pino's own transports run in a worker thread, whose file a bundled program lacks. */
+/** Formats JSON lines as readable text, in this thread. pino's own transports run in a worker thread, whose file a bundled program lacks. */
 function prettyStream(destination: LogDestination, colorize = false): pino.DestinationStream {
-  const format = pretty.prettyFactory({ ...LAYOUT, colorize });
+  const format = pretty.prettyFactory({ ...PRETTY_OPTIONS, colorize });
   return { write: (line) => destination.write(format(JSON.parse(line, printableField))) };
 }
 
-/** Only the frames of a stack get lines of their own. */
+/** Escapes the control characters in a field. Only the frames of a stack trace keep their line breaks. */
 function printableField(name: string, value: unknown): unknown {
   if (typeof value !== "string") return value;
   return name === "stack"
@@ -202,21 +203,21 @@ function printableField(name: string, value: unknown): unknown {
 }
 
 /** Returns a file descriptor or a path. */
-function fileOf(output: string): number | string {
+function resolveOutput(output: string): number | string {
   if (output === "stderr") return 2;
   return ["stdout", "default", "systemd/journal"].includes(output) ? 1 : output;
 }
 
-function outputStream(dest: number | string, recovered: (dropped: number) => void): LogDestination {
-  const output = new LogOutput(dest, recovered);
+function outputStream(dest: number | string, onRecovered: (dropped: number) => void): LogDestination {
+  const output = new LogOutput(dest, onRecovered);
   flushAtExit(() => output.flush());
   return output;
 }
 
-function withHexIds(facts: LogFacts | undefined): Record<string, unknown> {
+function withHexIds(fields: LogFacts | undefined): Record<string, unknown> {
   const printed: Record<string, unknown> = {};
-  for (const name in facts) {
-    const value = facts[name];
+  for (const name in fields) {
+    const value = fields[name];
     printed[name] = typeof value === "bigint" ? hexId(value) : value;
   }
   return printed;

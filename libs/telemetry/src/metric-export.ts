@@ -1,31 +1,31 @@
-// An export reads the metrics as a scrape does, as Prometheus's text. So requests cost nothing more, and both ways show the same. A gateway
-// also gets its member's metrics only as text.
+// Exports metrics over OTLP. An export reads them in Prometheus's text format, as a scrape does. So requests cost nothing extra, and scrapes and exports show the same. Besides, a gateway gets its member's metrics only as text.
 import { backgroundClock, pause } from "@quorate/base";
 import { telemetryFailed } from "./contain";
 
 /** Passes the text of `/metrics` to `done`. */
 export type MetricSource = (done: (text: string) => void) => void;
 
+/** The text of `/metrics` at one moment. */
 export interface MetricPage {
   readonly text: string;
   /** When the metrics were read, in milliseconds since 1970. */
   readonly at: number;
 }
 
-/** How long a service that stops waits for its last reading. A gateway asks its member, which may be gone. */
-const LAST_READING_MS = 200;
+/** How long a stopping service waits for the last read of its metrics. A gateway queries its member, which may be down. */
+const FINAL_READ_TIMEOUT_MS = 200;
 
-let send: ((page: MetricPage) => void) | undefined;
-let current: MetricSource | undefined;
+let send: ((snapshot: MetricPage) => void) | undefined;
+let currentSource: MetricSource | undefined;
 
-export function startMetricExport(intervalMs: number, sendPage: (page: MetricPage) => void): void {
-  send = sendPage;
-  let reading: MetricSource | undefined;
+export function startMetricExport(intervalMs: number, sendSnapshot: (snapshot: MetricPage) => void): void {
+  send = sendSnapshot;
+  let sourceBeingRead: MetricSource | undefined;
   const tick = (): void => {
     backgroundClock.setTimer(intervalMs, tick);
-    if (current === undefined || reading === current) return;
-    reading = current;
-    void read(current).then(() => (reading = undefined));
+    if (currentSource === undefined || sourceBeingRead === currentSource) return;
+    sourceBeingRead = currentSource;
+    void readAndSend(currentSource).then(() => (sourceBeingRead = undefined));
   };
   backgroundClock.setTimer(intervalMs, tick);
 }
@@ -35,17 +35,17 @@ export function startMetricExport(intervalMs: number, sendPage: (page: MetricPag
  * include the raft-node's. Disposing exports the last values.
  */
 export function exportMetrics(source: MetricSource): AsyncDisposable {
-  if (send !== undefined) current = source;
+  if (send !== undefined) currentSource = source;
   return {
     [Symbol.asyncDispose]: async () => {
-      if (current !== source) return;
-      current = undefined;
-      await Promise.race([read(source), pause(LAST_READING_MS)]);
+      if (currentSource !== source) return;
+      currentSource = undefined;
+      await Promise.race([readAndSend(source), pause(FINAL_READ_TIMEOUT_MS)]);
     },
   };
 }
 
-async function read(source: MetricSource): Promise<void> {
+async function readAndSend(source: MetricSource): Promise<void> {
   try {
     const text = await new Promise<string>(source);
     send?.({ text, at: Date.now() });

@@ -1,12 +1,11 @@
-// Reads the standard variables of OpenTelemetry, without its SDK: a process that exports nothing never loads that. No value stops a
-// process. An invalid one gets a warning and counts as unset, as the specification demands.
+// Reads OpenTelemetry's standard environment variables without its SDK, so that a process that exports nothing never loads the SDK. No value stops a process: an invalid one gets a warning and counts as unset, as the specification demands.
 import { hideCredentials, proxiesIn, proxyFor } from "@quorate/base";
 import { unsupportedVariables, type Variables } from "./unsupported-variables";
 import { QUORATE_VERSION } from "./version";
 
 export type Signal = "traces" | "metrics" | "logs";
 
-/** Names the process in all that it exports. */
+/** The resource attributes that identify the process in all exports. */
 export interface ProcessName {
   /** `service.name`, such as `quorate-kv-gateway`. */
   readonly service: string;
@@ -19,7 +18,7 @@ export interface Collector {
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
-  /** It may have a password. */
+  /** The proxy's URL, which may contain a password. */
   readonly proxy?: string | undefined;
   readonly tlsFiles: Readonly<Record<"ca" | "cert" | "key", string | undefined>>;
 }
@@ -37,13 +36,13 @@ export interface BatchedSignal {
   readonly batching: Batching;
 }
 
-/** A signal that is off is `undefined`. */
+/** The export settings of a process. A signal that is off is `undefined`. */
 export interface OtlpSettings {
   readonly resource: Readonly<Record<string, string>>;
   readonly traces?: BatchedSignal | undefined;
   readonly logs?: BatchedSignal | undefined;
   readonly metrics?: { readonly collector: Collector; readonly intervalMs: number } | undefined;
-  /** One sentence for each variable that lacks its standard effect. None has a secret. */
+  /** One warning for each variable that doesn't have its standard effect. They contain no secrets. */
   readonly warnings: readonly string[];
 }
 
@@ -57,7 +56,7 @@ const DEFAULT = {
   queueSize: 2048,
   batchSize: 512,
 } as const;
-/** A longer timer of Node fires at once. */
+/** The largest accepted number. Node fires a timer with a longer delay at once. */
 const NUMBER_MAX = 2 ** 31 - 1;
 const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 const HEADER_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
@@ -96,7 +95,7 @@ class VariableReader {
     const url = this.#isOn(signal) ? this.#url(signal) : undefined;
     const headers = url === undefined ? undefined : this.#headers(signal);
     if (url === undefined || headers === undefined) return undefined;
-    const file = (setting: string): string | undefined => {
+    const tlsFilePath = (setting: string): string | undefined => {
       const variable = this.#variableFor(signal, setting);
       const path = this.#text(variable);
       if (path !== undefined && !/^https:/i.test(url))
@@ -113,7 +112,7 @@ class VariableReader {
         url,
         proxiesIn(this.env, "OTLP", (warning) => this.warnings.add(warning)),
       ),
-      tlsFiles: { ca: file("CERTIFICATE"), cert: file("CLIENT_CERTIFICATE"), key: file("CLIENT_KEY") },
+      tlsFiles: { ca: tlsFilePath("CERTIFICATE"), cert: tlsFilePath("CLIENT_CERTIFICATE"), key: tlsFilePath("CLIENT_KEY") },
     };
   }
 
@@ -126,26 +125,26 @@ class VariableReader {
     };
   }
 
-  /** Variables win over the values of the program. */
+  /** Returns the resource attributes. The environment variables override the program's own values. */
   resource({ service, instance }: ProcessName): Record<string, string> {
-    const given = pairsIn(this.#text("OTEL_RESOURCE_ATTRIBUTES"));
-    if (given === undefined)
+    const attributes = parsePairs(this.#text("OTEL_RESOURCE_ATTRIBUTES"));
+    if (attributes === undefined)
       this.warnings.add(
         "OTEL_RESOURCE_ATTRIBUTES must be KEY=VALUE,KEY=VALUE with percent-encoding; it counts as unset",
       );
     return {
       "service.instance.id": instance,
       "service.version": QUORATE_VERSION,
-      ...given,
-      "service.name": this.#text("OTEL_SERVICE_NAME") ?? given?.["service.name"] ?? service,
+      ...attributes,
+      "service.name": this.#text("OTEL_SERVICE_NAME") ?? attributes?.["service.name"] ?? service,
     };
   }
 
-  number(variable: string, otherwise: number, min = 1): number {
-    const number = Number(this.#text(variable) ?? otherwise);
+  number(variable: string, defaultValue: number, min = 1): number {
+    const number = Number(this.#text(variable) ?? defaultValue);
     if (Number.isInteger(number) && number >= min && number <= NUMBER_MAX) return number;
     this.warnings.add(`${variable} must be a whole number from ${min} to ${NUMBER_MAX}; it counts as unset`);
-    return otherwise;
+    return defaultValue;
   }
 
   #isOn(signal: Signal): boolean {
@@ -153,13 +152,13 @@ class VariableReader {
     const exporters = (this.#text(variable) ?? "")
       .split(",")
       .flatMap((name) => name.trim().toLowerCase() || []);
-    const others = exporters.filter((name) => name !== "otlp" && name !== "none");
-    if (others.length > 0)
-      this.warnings.add(`${signal} can't be sent by ${others.join(", ")}: ${variable} must be otlp or none`);
+    const unsupported = exporters.filter((name) => name !== "otlp" && name !== "none");
+    if (unsupported.length > 0)
+      this.warnings.add(`${signal} can't be sent by ${unsupported.join(", ")}: ${variable} must be otlp or none`);
     if (exporters.length > 0) return exporters.includes("otlp");
     // An endpoint alone turns on only traces, so that an upgrade doesn't begin to send metrics and logs.
     if (signal === "traces") return this.#text(this.#variableFor(signal, "ENDPOINT")) !== undefined;
-    const endpoint = ownVariable(signal, "ENDPOINT");
+    const endpoint = signalVariable(signal, "ENDPOINT");
     if (this.#text(endpoint) !== undefined)
       this.warnings.add(`${endpoint} has no effect without ${variable}=otlp`);
     return false;
@@ -167,37 +166,37 @@ class VariableReader {
 
   #url(signal: Signal): string | undefined {
     const variable = this.#variableFor(signal, "ENDPOINT");
-    const given = this.#text(variable) ?? DEFAULT.endpoint;
-    if (/^https?:\/\//i.test(given) && URL.canParse(given))
-      return variable === ownVariable(signal, "ENDPOINT")
-        ? given
-        : `${given.replace(/\/+$/, "")}/v1/${signal}`;
+    const endpoint = this.#text(variable) ?? DEFAULT.endpoint;
+    if (/^https?:\/\//i.test(endpoint) && URL.canParse(endpoint))
+      return variable === signalVariable(signal, "ENDPOINT")
+        ? endpoint
+        : `${endpoint.replace(/\/+$/, "")}/v1/${signal}`;
     this.warnings.add(
-      `nothing is sent to ${variable}: it must be a URL such as http://HOST:4318, not ${hideCredentials(given)}`,
+      `nothing is sent to ${variable}: it must be a URL such as http://HOST:4318, not ${hideCredentials(endpoint)}`,
     );
     return undefined;
   }
 
-  /** The SDK would leave out a malformed header. But without its login or tenant, the data could reach the wrong readers. */
+  /** Returns the headers of a signal, or `undefined` if one is malformed. The SDK would leave out a malformed header. But without its login or tenant, the data could reach the wrong readers. */
   #headers(signal: Signal): Record<string, string> | undefined {
     const headers: Record<string, string> = {};
-    for (const variable of ["OTEL_EXPORTER_OTLP_HEADERS", ownVariable(signal, "HEADERS")]) {
-      const given = pairsIn(this.#text(variable));
-      if (given === undefined || !Object.entries(given).every(isHeader)) {
+    for (const variable of ["OTEL_EXPORTER_OTLP_HEADERS", signalVariable(signal, "HEADERS")]) {
+      const pairs = parsePairs(this.#text(variable));
+      if (pairs === undefined || !Object.entries(pairs).every(isHeader)) {
         this.warnings.add(
           `${variable} must be NAME=VALUE,NAME=VALUE with percent-encoding. Nothing is sent without these headers`,
         );
         return undefined;
       }
-      Object.assign(headers, given);
+      Object.assign(headers, pairs);
     }
     return headers;
   }
 
   /** The signal's own variable wins over the one for all signals. */
   #variableFor(signal: Signal, setting: string): string {
-    const own = ownVariable(signal, setting);
-    return this.#text(own) === undefined ? `OTEL_EXPORTER_OTLP_${setting}` : own;
+    const specific = signalVariable(signal, setting);
+    return this.#text(specific) === undefined ? `OTEL_EXPORTER_OTLP_${setting}` : specific;
   }
 
   #text(variable: string): string | undefined {
@@ -205,7 +204,7 @@ class VariableReader {
   }
 }
 
-function ownVariable(signal: Signal, setting: string): string {
+function signalVariable(signal: Signal, setting: string): string {
   return `OTEL_EXPORTER_OTLP_${signal.toUpperCase()}_${setting}`;
 }
 
@@ -214,13 +213,13 @@ function isHeader([name, value]: readonly [string, string]): boolean {
 }
 
 /** Parses `key=value,key=value` with percent-encoding. Returns `undefined` if any pair is malformed. */
-function pairsIn(text = ""): Record<string, string> | undefined {
+function parsePairs(text = ""): Record<string, string> | undefined {
   const pairs: Record<string, string> = {};
   for (const pair of text.split(",").flatMap((part) => part.trim() || [])) {
-    const at = pair.indexOf("=");
-    if (at < 1) return undefined;
+    const separatorIndex = pair.indexOf("=");
+    if (separatorIndex < 1) return undefined;
     try {
-      pairs[pair.slice(0, at).trim()] = decodeURIComponent(pair.slice(at + 1).trim());
+      pairs[pair.slice(0, separatorIndex).trim()] = decodeURIComponent(pair.slice(separatorIndex + 1).trim());
     } catch {
       return undefined;
     }

@@ -1,33 +1,35 @@
 import type { Clock } from "@quorate/base";
 
-/** A state that repeats gets one line in this time. */
+/** A line that keeps repeating is written once in this interval, with its count. */
 export const REPEATS_MS = 60_000;
-/** An event that happens only a few times gets all its lines. */
+/** How many equal lines are written before further ones are suppressed. */
 const EQUAL_LINES_MAX = 3;
-/** A client can cause some warnings with ever new facts. */
+/** How many warnings with the same message are written, even with different fields. A client can cause some warnings with ever new fields. */
 const WARNINGS_MAX = 100;
-/** Lines beyond this number are not compared. */
+/** How many distinct lines are tracked. Further ones are not deduplicated. */
 const LINES_MAX = 1000;
 
 interface Repeats {
   /** The number of lines that may still be written. */
   room: number;
-  /** The number of lines that were held back. */
+  /** The number of lines that were suppressed. */
   count: number;
-  /** Writes the last of them. */
+  /** Writes the last suppressed line, with the number of repeats. */
   write: ((repeats: number) => void) | undefined;
 }
 
-/** Keeps a line that repeats from burying the others. After the first few, its repeats are counted, and written as one line. */
+/** Deduplicates log lines, so that a repeating line doesn't bury the others. After the first few, its repeats are counted, and written as one line. */
 export class RepeatedLines {
-  /** By the whole line, or by the message of a warning. The one that was held back last is at the end. */
+  /** The repeats, keyed by the whole line, or by the message of a warning. The most recently suppressed entry is last. */
   readonly #repeats = new Map<string, Repeats>();
 
   constructor(private readonly clock: Pick<Clock, "setTimer">) {}
 
   /**
-   * @param line All of the line but its time.
-   * @param warning Its message, if it is a warning.
+   * Counts a line, and decides whether to suppress it.
+   *
+   * @param line The whole line without its timestamp.
+   * @param warning The line's message, if it is a warning.
    * @param write Writes the line with a number of repeats.
    * @returns True if the line must not be written now.
    */
@@ -37,7 +39,7 @@ export class RepeatedLines {
     return warning !== undefined && this.#count(warning, WARNINGS_MAX, write);
   }
 
-  /** Writes what was held back. A line that goes on repeating gets no room again. */
+  /** Writes a summary for each suppressed line. A line that keeps repeating gets no new allowance. */
   summarize(): void {
     for (const [key, repeats] of [...this.#repeats]) {
       const { count, write } = repeats;
@@ -47,15 +49,15 @@ export class RepeatedLines {
     }
   }
 
-  #count(key: string, room: number, write: Repeats["write"]): boolean {
-    const repeats = this.#repeats.get(key) ?? { room, count: 0, write: undefined };
+  #count(key: string, allowance: number, write: Repeats["write"]): boolean {
+    const repeats = this.#repeats.get(key) ?? { room: allowance, count: 0, write: undefined };
     if (repeats.room === 0) {
       this.#repeats.delete(key);
       this.#repeats.set(key, { room: 0, count: repeats.count + 1, write });
       return true;
     }
     repeats.room -= 1;
-    if (this.#repeats.size < LINES_MAX || room === WARNINGS_MAX) this.#repeats.set(key, repeats);
+    if (this.#repeats.size < LINES_MAX || allowance === WARNINGS_MAX) this.#repeats.set(key, repeats);
     return false;
   }
 

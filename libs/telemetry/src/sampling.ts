@@ -3,7 +3,7 @@ import { isSampled, traceIdsOf, type TraceContext } from "./trace-context";
 /** Decides once for each request whether its spans are recorded. */
 export type Sampler = (parent: TraceContext | undefined) => boolean;
 
-const FIXED = new Map<string, Sampler>([
+const CONSTANT_SAMPLERS = new Map<string, Sampler>([
   ["always_on", () => true],
   ["always_off", () => false],
 ]);
@@ -30,9 +30,9 @@ export class TracingConfigurationError extends Error {
  */
 export function samplerFor(env: Readonly<Record<string, string | undefined>>, random: () => number): Sampler {
   const name = env.OTEL_TRACES_SAMPLER || "parentbased_always_on";
-  const own = name.replace(/^parentbased_/, "");
-  const root = own === "traceidratio" ? byRatio(ratioOf(env), random) : FIXED.get(own);
-  if (root !== undefined) return own === name ? root : followingParent(root);
+  const rootName = name.replace(/^parentbased_/, "");
+  const root = rootName === "traceidratio" ? ratioSampler(parseRatio(env), random) : CONSTANT_SAMPLERS.get(rootName);
+  if (root !== undefined) return rootName === name ? root : parentBasedSampler(root);
   throw new TracingConfigurationError(
     "OTEL_TRACES_SAMPLER",
     name,
@@ -40,24 +40,24 @@ export function samplerFor(env: Readonly<Record<string, string | undefined>>, ra
   );
 }
 
-function followingParent(root: Sampler): Sampler {
+function parentBasedSampler(root: Sampler): Sampler {
   return (parent) => (parent === undefined ? root(undefined) : isSampled(parent));
 }
 
-/** Decides by the id of an existing trace, so that all processes decide alike. */
-function byRatio(ratio: number, random: () => number): Sampler {
+/** Returns a sampler for a ratio of the traces. For an existing trace it decides by the trace id, so that all processes decide alike. */
+function ratioSampler(ratio: number, random: () => number): Sampler {
   return (parent) => {
     const ids = parent === undefined ? undefined : traceIdsOf(parent);
-    const place = ids === undefined ? random() : Number.parseInt(ids.traceId.slice(-8), 16) / 0x1_0000_0000;
-    return place < ratio;
+    const position = ids === undefined ? random() : Number.parseInt(ids.traceId.slice(-8), 16) / 0x1_0000_0000;
+    return position < ratio;
   };
 }
 
-function ratioOf(env: Readonly<Record<string, string | undefined>>): number {
-  const given = env.OTEL_TRACES_SAMPLER_ARG || "1";
-  const ratio = Number(given);
+function parseRatio(env: Readonly<Record<string, string | undefined>>): number {
+  const text = env.OTEL_TRACES_SAMPLER_ARG || "1";
+  const ratio = Number(text);
   if (!(ratio >= 0 && ratio <= 1)) {
-    throw new TracingConfigurationError("OTEL_TRACES_SAMPLER_ARG", given, "a number from 0 to 1");
+    throw new TracingConfigurationError("OTEL_TRACES_SAMPLER_ARG", text, "a number from 0 to 1");
   }
   return ratio;
 }

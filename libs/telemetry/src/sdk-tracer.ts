@@ -106,7 +106,7 @@ class SdkSpan implements Span {
   }
 }
 
-/** By name, because a program loads OpenTelemetry at the first use of one of its values. */
+/** Maps span kinds to the names in `SpanKind`. It holds names and not values, because the first use of a value would load OpenTelemetry. */
 const KINDS: Readonly<Record<NonNullable<SpanOptions["kind"]>, keyof typeof SpanKind>> = {
   internal: "INTERNAL",
   server: "SERVER",

@@ -10,32 +10,32 @@ const EXPORT_FAILED = 1;
 export function spanQueue(
   exporter: SpanExporter,
   batching: Batching,
-  dropped: (count: number, error?: Error) => void,
+  onDropped: (count: number, error?: Error) => void,
 ): SpanProcessor {
-  let waiting = 0;
-  const counting: SpanExporter = {
+  let queuedCount = 0;
+  const countingExporter: SpanExporter = {
     export: (spans, done) => {
       const finish: typeof done = (result) => {
-        waiting -= spans.length;
-        if (result.error !== undefined) dropped(spans.length, result.error);
+        queuedCount -= spans.length;
+        if (result.error !== undefined) onDropped(spans.length, result.error);
         done(result);
       };
       try {
         exporter.export(spans, finish);
       } catch (error) {
-        // The SDK would ignore this, and the spans would keep their places in the queue for ever.
+        // The SDK would swallow this exception, and the spans would count as queued for ever.
         finish({ code: EXPORT_FAILED, error: asError(error) });
         telemetryFailed("tracing", error);
       }
     },
     shutdown: () => exporter.shutdown(),
   };
-  const batches = new BatchSpanProcessor({ exporter: counting, ...batching });
+  const batches = new BatchSpanProcessor({ exporter: countingExporter, ...batching });
   return {
     onStart: () => undefined,
     onEnd: (span) => {
-      if (waiting >= batching.maxQueueSize) return dropped(1);
-      waiting += 1;
+      if (queuedCount >= batching.maxQueueSize) return onDropped(1);
+      queuedCount += 1;
       batches.onEnd(span);
     },
     forceFlush: () => batches.forceFlush(),

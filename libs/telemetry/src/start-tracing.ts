@@ -16,7 +16,7 @@ export interface Tracing {
 }
 
 /** Longest wait for a collector at shutdown. The exporter itself would try for 10 seconds. */
-const SHUTDOWN_MS = 1000;
+const SHUTDOWN_TIMEOUT_MS = 1000;
 
 /**
  * Starts to export spans by OTLP if the variables ask for that. Otherwise the tracer is {@link NO_TRACER}. Call `startLog` first: its log
@@ -28,12 +28,12 @@ export function startTracing(name: ProcessName, env: Variables, random: () => nu
   const { traces, resource } = otlpSettings(name, env);
   if (traces === undefined) return { tracer: NO_TRACER, shutdown: () => Promise.resolve() };
   const { tracer, shutdown } = loadTracing().startSpanExport(traces, resource, {
-    sampler: possibleSampler(env, random),
+    sampler: createSamplerLeniently(env, random),
     failures: EXPORT_FAILURES,
     metBug: telemetryFailureListener(),
   });
   let stopped: Promise<void> | undefined;
-  return { tracer, shutdown: () => (stopped ??= inTime(shutdown(), traces.collector.url)) };
+  return { tracer, shutdown: () => (stopped ??= withShutdownTimeout(shutdown(), traces.collector.url)) };
 }
 
 /** Loads the SDK, at the first call. */
@@ -42,23 +42,23 @@ export function loadTracing(): typeof TracingPart {
   return require("./tracing.part.js") as typeof TracingPart;
 }
 
-/** Returns the sampler that the variables choose. One with an invalid value counts as unset. */
-function possibleSampler(env: Variables, random: () => number): Sampler {
+/** Returns the sampler that the variables choose. A variable with an invalid value counts as unset. */
+function createSamplerLeniently(env: Variables, random: () => number): Sampler {
   try {
     return samplerFor(env, random);
   } catch (error) {
     if (!(error instanceof TracingConfigurationError)) throw error;
     EXPORT_FAILURES.logger?.warn(`${error.message}; it counts as unset`);
-    return possibleSampler({ ...env, [error.variable]: undefined }, random);
+    return createSamplerLeniently({ ...env, [error.variable]: undefined }, random);
   }
 }
 
-async function inTime(shutdown: Promise<void>, url: string): Promise<void> {
-  const late = Promise.withResolvers<undefined>();
+async function withShutdownTimeout(shutdown: Promise<void>, url: string): Promise<void> {
+  const timedOut = Promise.withResolvers<undefined>();
   const timer = setTimeout(() => {
-    EXPORT_FAILURES.report("traces", url, `no response within ${SHUTDOWN_MS} ms, and the process ends`);
-    late.resolve(undefined);
-  }, SHUTDOWN_MS);
-  await Promise.race([shutdown.catch(() => undefined), late.promise]);
+    EXPORT_FAILURES.report("traces", url, `no response within ${SHUTDOWN_TIMEOUT_MS} ms, and the process ends`);
+    timedOut.resolve(undefined);
+  }, SHUTDOWN_TIMEOUT_MS);
+  await Promise.race([shutdown.catch(() => undefined), timedOut.promise]);
   clearTimeout(timer);
 }

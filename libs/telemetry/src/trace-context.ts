@@ -20,13 +20,13 @@ export interface TraceIds {
 export const TRACE_HEADER = "traceparent";
 
 // Later versions may add fields at the end, which readers of version 00 ignore.
-const PATTERN = /^(?!ff|00.{54})[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?:-.*)?$/;
-const LAST_FLAGS_AT = 54;
-const SAMPLED = 1;
+const TRACEPARENT = /^(?!ff|00.{54})[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?:-.*)?$/;
+const LAST_FLAGS_DIGIT_INDEX = 54;
+const SAMPLED_FLAG = 1;
 
 /** Returns `undefined` for an invalid `traceparent`. The standard demands a new trace then. */
 export function parseTraceContext(text: string | undefined): TraceContext | undefined {
-  return text !== undefined && PATTERN.test(text) ? (text as TraceContext) : undefined;
+  return text !== undefined && TRACEPARENT.test(text) ? (text as TraceContext) : undefined;
 }
 
 /** Returns the context of a sampled trace in version 00, which has a fixed length. `undefined` for any other text. */
@@ -37,7 +37,7 @@ export function sampledContext(text: string | undefined): TraceContext | undefin
 
 /** Reads only the flag of a context, so that an unsampled request allocates nothing. */
 export function isSampled(context: string): boolean {
-  return (Number.parseInt(context.charAt(LAST_FLAGS_AT), 16) & SAMPLED) !== 0;
+  return (Number.parseInt(context.charAt(LAST_FLAGS_DIGIT_INDEX), 16) & SAMPLED_FLAG) !== 0;
 }
 
 export function formatTraceContext({ traceId, spanId, sampled }: TraceIds): TraceContext {
@@ -45,7 +45,7 @@ export function formatTraceContext({ traceId, spanId, sampled }: TraceIds): Trac
 }
 
 export function traceIdsOf(text: string): TraceIds | undefined {
-  if (!PATTERN.test(text)) return undefined;
+  if (!TRACEPARENT.test(text)) return undefined;
   return { traceId: text.slice(3, 35), spanId: text.slice(36, 52), sampled: isSampled(text) };
 }
 

@@ -14,7 +14,11 @@ export interface Span {
   /** Pass this on to make the next step a child of this one. */
   readonly context: TraceContext;
   setAttribute(name: string, value: string | number | boolean): void;
-  /** Marks the step as failed. It must still be ended. @param error An exception, or a short code that becomes `error.type`. */
+  /**
+   * Marks the span as failed. It must still be ended.
+   *
+   * @param error An exception, or a short code that becomes `error.type`.
+   */
   fail(error: unknown): void;
   /** Idempotent. */
   end(): void;

@@ -1,5 +1,4 @@
-// The build makes a bundle of its own from this file, because V8 keeps the whole text of a loaded bundle in memory, used or not. That
-// bundle has its own copy of each module, so the state of the process comes as arguments.
+// Sets up the tracing SDK. The build makes a separate bundle of this file, because V8 keeps the whole text of a loaded bundle in memory, used or not. That bundle has its own copy of each module, so the state of the process is passed in as arguments.
 import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-proto";
 import { defaultResource, resourceFromAttributes } from "@opentelemetry/resources";
 import { AlwaysOnSampler, TracerProvider } from "@opentelemetry/sdk-trace";
@@ -23,9 +22,9 @@ interface SpanExportDependencies {
 export function startSpanExport(
   { collector, batching }: BatchedSignal,
   resource: OtlpSettings["resource"],
-  { sampler, failures, metBug }: SpanExportDependencies,
+  { sampler, failures, metBug: onFailure }: SpanExportDependencies,
 ): { readonly tracer: Tracer; readonly shutdown: () => Promise<void> } {
-  onTelemetryFailure(metBug);
+  onTelemetryFailure(onFailure);
   const exporter = new CollectorExporter(
     (options) => new OTLPTraceExporter(options),
     collector,

@@ -1,6 +1,6 @@
 export type Variables = Readonly<Record<string, string | undefined>>;
 
-/** The names after `OTEL_`, what Quorate does instead, and the values that ask for just that. */
+/** An unsupported variable: a pattern for its name after `OTEL_`, what Quorate does instead, and the values that are accepted because they ask for just that. */
 type Unsupported = readonly [names: RegExp, instead: string, supported?: RegExp];
 
 /**
@@ -37,7 +37,7 @@ const UNSUPPORTED: readonly Unsupported[] = [
   [/^PROFILES_EXPORTER$/, "no profiles are exported", /^none$/i],
 ];
 
-/** Returns one warning for each such variable. It shows a value only if that is one of a few choices, and so no secret. */
+/** Returns a warning for each unsupported variable that is set. It shows the value only if the variable is an enumeration, and so holds no secret. */
 export function unsupportedVariables(env: Variables): string[] {
   return Object.keys(env).flatMap((name) => {
     const value = name.startsWith("OTEL_") ? env[name]?.trim() : undefined;

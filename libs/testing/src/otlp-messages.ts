@@ -9,7 +9,7 @@ interface Exported {
   readonly attributes: Attributes;
 }
 
-/** Ids are hexadecimal, and empty if there is none. */
+/** The ids of a span in hexadecimal. An id is empty if there is none. */
 interface SpanIds {
   readonly traceId: string;
   readonly spanId: string;
@@ -36,7 +36,7 @@ export interface ExportedMetric extends Exported {
   readonly unit: string;
   /** A counter is a monotonic sum. Counters and histograms are cumulative. */
   readonly type: "gauge" | "counter" | "histogram" | "other";
-  /** For a histogram, its count. */
+  /** The data point's value. For a histogram, its count. */
   readonly value: number;
   readonly histogram?: { readonly sum: number; readonly bounds: number[]; readonly counts: number[] };
 }
@@ -48,41 +48,41 @@ export interface ExportedLog extends Exported, SpanIds {
 }
 
 export function spansIn(request: Buffer): ExportedSpan[] {
-  return itemsIn(request, (span, resource) => ({
+  return decodeItems(request, (span, resource) => ({
     resource,
-    ...idsOf(span, 1),
+    ...decodeSpanIds(span, 1),
     traceState: span.text(3),
     parentId: span.text(4, "hex"),
     name: span.text(5),
     kind: KINDS[span.integer(6)]!,
-    attributes: attributesOf(span, 9),
-    events: span.messages(11).map((event) => ({ name: event.text(2), attributes: attributesOf(event, 3) })),
-    links: span.messages(13).map((link) => idsOf(link, 1)),
+    attributes: decodeAttributes(span, 9),
+    events: span.messages(11).map((event) => ({ name: event.text(2), attributes: decodeAttributes(event, 3) })),
+    links: span.messages(13).map((link) => decodeSpanIds(link, 1)),
     statusMessage: span.message(15).text(2),
     status: STATUSES[span.message(15).integer(3)]!,
   }));
 }
 
 export function metricsIn(request: Buffer): ExportedMetric[] {
-  return itemsIn(request, (metric, resource) => {
+  return decodeItems(request, (metric, resource) => {
     const shared = { resource, name: metric.text(1), unit: metric.text(3) };
-    const numbers = (data: ProtobufFields, type: ExportedMetric["type"]): ExportedMetric[] =>
+    const numberPoints = (data: ProtobufFields, type: ExportedMetric["type"]): ExportedMetric[] =>
       data.messages(1).map((point) => ({
         ...shared,
         type,
-        attributes: attributesOf(point, 7),
+        attributes: decodeAttributes(point, 7),
         value: point.doubles(4)[0] ?? point.fixed64s(6)[0] ?? NaN,
       }));
     const gauge = metric.message(5);
     const sum = metric.message(7);
     const histogram = metric.message(9);
     return [
-      ...numbers(gauge, "gauge"),
-      ...numbers(sum, sum.integer(2) === CUMULATIVE && sum.integer(3) === 1 ? "counter" : "other"),
+      ...numberPoints(gauge, "gauge"),
+      ...numberPoints(sum, sum.integer(2) === CUMULATIVE && sum.integer(3) === 1 ? "counter" : "other"),
       ...histogram.messages(1).map((point): ExportedMetric => ({
         ...shared,
         type: histogram.integer(2) === CUMULATIVE ? "histogram" : "other",
-        attributes: attributesOf(point, 9),
+        attributes: decodeAttributes(point, 9),
         value: point.fixed64s(4)[0] ?? 0,
         histogram: { sum: point.doubles(5)[0] ?? 0, counts: point.fixed64s(6), bounds: point.doubles(7) },
       })),
@@ -91,40 +91,40 @@ export function metricsIn(request: Buffer): ExportedMetric[] {
 }
 
 export function logsIn(request: Buffer): ExportedLog[] {
-  return itemsIn(request, (record, resource) => ({
+  return decodeItems(request, (record, resource) => ({
     resource,
     severity: record.integer(2),
     severityText: record.text(3),
-    body: valueOf(record.message(5)),
-    attributes: attributesOf(record, 6),
-    ...idsOf(record, 9),
+    body: decodeAnyValue(record.message(5)),
+    attributes: decodeAttributes(record, 6),
+    ...decodeSpanIds(record, 9),
   }));
 }
 
-/** The requests of all signals group their items by resource, and then by scope. */
-function itemsIn<Item>(
+/** Decodes the items of an export request. The requests of all signals group their items by resource, and then by scope. */
+function decodeItems<Item>(
   request: Buffer,
   decode: (item: ProtobufFields, resource: Attributes) => Item,
 ): Item[] {
   return new ProtobufFields(request).messages(1).flatMap((group) => {
-    const resource = attributesOf(group.message(1), 1);
+    const resource = decodeAttributes(group.message(1), 1);
     return group.messages(2).flatMap((scope) => scope.messages(2).map((item) => decode(item, resource)));
   });
 }
 
-function idsOf(message: ProtobufFields, firstField: number): SpanIds {
+function decodeSpanIds(message: ProtobufFields, firstField: number): SpanIds {
   return { traceId: message.text(firstField, "hex"), spanId: message.text(firstField + 1, "hex") };
 }
 
-function attributesOf(message: ProtobufFields, field: number): Attributes {
-  return Object.fromEntries(message.messages(field).map((pair) => [pair.text(1), valueOf(pair.message(2))]));
+function decodeAttributes(message: ProtobufFields, field: number): Attributes {
+  return Object.fromEntries(message.messages(field).map((pair) => [pair.text(1), decodeAnyValue(pair.message(2))]));
 }
 
-function valueOf(value: ProtobufFields): unknown {
+function decodeAnyValue(value: ProtobufFields): unknown {
   if (value.has(1)) return value.text(1);
   if (value.has(2)) return value.integer(2) === 1;
   if (value.has(3)) return value.integer(3);
   if (value.has(4)) return value.doubles(4)[0];
-  if (value.has(5)) return value.message(5).messages(1).map(valueOf);
-  return value.has(6) ? attributesOf(value.message(6), 1) : undefined;
+  if (value.has(5)) return value.message(5).messages(1).map(decodeAnyValue);
+  return value.has(6) ? decodeAttributes(value.message(6), 1) : undefined;
 }

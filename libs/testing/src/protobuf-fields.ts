@@ -7,28 +7,29 @@ export class ProtobufFields {
 
   /** @throws {RangeError} The bytes are no protobuf message. */
   constructor(message: Buffer) {
-    let at = 0;
+    let offset = 0;
     const varint = (): bigint => {
       let value = 0n;
       for (let shift = 0n; ; shift += 7n) {
-        const byte = message.readUInt8(at++);
+        const byte = message.readUInt8(offset++);
         value |= BigInt(byte & 127) << shift;
         if (byte < 128) return value;
       }
     };
-    const take = (field: number, length: number): void => {
-      if (at + length > message.length) throw new RangeError(`The field ${field} is cut off`);
+    const readBytes = (field: number, length: number): void => {
+      if (offset + length > message.length) throw new RangeError(`The field ${field} is cut off`);
       if (!this.#bytes.has(field)) this.#bytes.set(field, []);
-      this.#bytes.get(field)!.push(message.subarray(at, (at += length)));
+      this.#bytes.get(field)!.push(message.subarray(offset, offset + length));
+      offset += length;
     };
-    while (at < message.length) {
+    while (offset < message.length) {
       const tag = Number(varint());
       const field = tag >>> 3;
       const type = tag & 7;
       if (type === WIRE.varint) this.#varints.set(field, varint());
-      else if (type === WIRE.fixed64) take(field, 8);
-      else if (type === WIRE.fixed32) take(field, 4);
-      else if (type === WIRE.bytes) take(field, Number(varint()));
+      else if (type === WIRE.fixed64) readBytes(field, 8);
+      else if (type === WIRE.fixed32) readBytes(field, 4);
+      else if (type === WIRE.bytes) readBytes(field, Number(varint()));
       else throw new RangeError(`The field ${field} has the wire type ${type}`);
     }
   }

@@ -35,7 +35,7 @@ export class TraceCollector implements AsyncDisposable {
       const chunks: Buffer[] = [];
       request.on("data", (chunk: Buffer) => chunks.push(chunk));
       request.on("end", () => {
-        this.#keep(request, Buffer.concat(chunks));
+        this.#record(request, Buffer.concat(chunks));
         if (this.response !== "hang") response.writeHead(this.response).end(this.responseBody);
       });
     };
@@ -73,7 +73,7 @@ export class TraceCollector implements AsyncDisposable {
     await once(this.#server, "close");
   }
 
-  #keep({ url, headers }: IncomingMessage, body: Buffer): void {
+  #record({ url, headers }: IncomingMessage, body: Buffer): void {
     this.exports.push(headers["content-encoding"] === "gzip" ? gunzipSync(body) : body);
     this.paths.push(url);
     this.headers.push(headers);
@@ -81,6 +81,6 @@ export class TraceCollector implements AsyncDisposable {
 
   #bodiesOf(signal: "traces" | "metrics" | "logs"): Buffer[] {
     const signalOf = (path = ""): string => /(?:metrics|logs)$/.exec(path)?.[0] ?? "traces";
-    return this.exports.filter((_body, at) => signalOf(this.paths[at]) === signal);
+    return this.exports.filter((_body, index) => signalOf(this.paths[index]) === signal);
   }
 }

@@ -40,23 +40,23 @@ const SEPARATOR = "----";
 export function replayTranscript(text: string, run: TranscriptRunner): string {
   const lines = text.split("\n");
   const replayed: string[] = [];
-  let at = 0;
-  while (at < lines.length) {
-    const line = lines[at]!;
-    at += 1;
+  let index = 0;
+  while (index < lines.length) {
+    const line = lines[index]!;
+    index += 1;
     replayed.push(line);
     if (line === "" || line.startsWith("#")) continue;
-    const output = [...runCommand(line, at, run)];
-    while (at < lines.length && lines[at] !== SEPARATOR) {
-      const next = lines[at]!;
-      at += 1;
-      if (next === "") throw new TranscriptError(`a block of commands ends in ${SEPARATOR}`, at);
+    const output = [...runCommand(line, index, run)];
+    while (index < lines.length && lines[index] !== SEPARATOR) {
+      const next = lines[index]!;
+      index += 1;
+      if (next === "") throw new TranscriptError(`a block of commands ends in ${SEPARATOR}`, index);
       replayed.push(next);
-      if (!next.startsWith("#")) output.push(...runCommand(next, at, run));
+      if (!next.startsWith("#")) output.push(...runCommand(next, index, run));
     }
-    if (at === lines.length) throw new TranscriptError(`a block of commands ends in ${SEPARATOR}`, at);
+    if (index === lines.length) throw new TranscriptError(`a block of commands ends in ${SEPARATOR}`, index);
     replayed.push(SEPARATOR, ...(output.length === 0 ? ["ok"] : output));
-    while (at < lines.length && lines[at] !== "") at += 1; // skips the expected output, which the real one replaces
+    while (index < lines.length && lines[index] !== "") index += 1; // skips the expected output, which the real one replaces
   }
   return replayed.join("\n");
 }
@@ -86,18 +86,18 @@ export function transcriptsIn(directory: string): TranscriptFile[] {
 
 /** @throws {TranscriptError} A key is repeated. */
 export function parseCommand(text: string, line: number): TranscriptCommand {
-  const [name = "", ...words] = text.trim().split(/\s+/);
+  const [name = "", ...args] = text.trim().split(/\s+/);
   const positional: string[] = [];
   const options = new Map<string, string>();
-  for (const word of words) {
-    const equals = word.indexOf("=");
+  for (const arg of args) {
+    const equals = arg.indexOf("=");
     if (equals <= 0) {
-      positional.push(word);
+      positional.push(arg);
       continue;
     }
-    const key = word.slice(0, equals);
+    const key = arg.slice(0, equals);
     if (options.has(key)) throw new TranscriptError(`${key} is given twice`, line);
-    options.set(key, word.slice(equals + 1));
+    options.set(key, arg.slice(equals + 1));
   }
   return { name, positional, options, line };
 }

@@ -2,68 +2,68 @@ import type { X509Certificate } from "node:crypto";
 import { fieldsOf, type CertificateFields } from "./certificate-fields";
 import { DER, DerError, DerReader } from "./der-reader";
 
-/** What the owner of a certificate is in a connection. */
+/** The role of a certificate's owner in a connection. */
 export type TlsRole = "client" | "server";
 
-const USAGES = { server: "1.3.6.1.5.5.7.3.1", client: "1.3.6.1.5.5.7.3.2", any: "2.5.29.37.0" } as const;
+const EXTENDED_KEY_USAGES = { server: "1.3.6.1.5.5.7.3.1", client: "1.3.6.1.5.5.7.3.2", any: "2.5.29.37.0" } as const;
 
 const BASIC_CONSTRAINTS = "551d13";
 const NAME_CONSTRAINTS = "551d1e";
 const POLICY_CONSTRAINTS = "551d24";
-/** Key usage, subjectAltName, basic constraints, policies and extended key usage. */
+/** The OIDs of the extensions that may be critical: key usage, subjectAltName, basic constraints, policies and extended key usage. */
 const KNOWN_EXTENSIONS = new Set(["551d0f", "551d11", BASIC_CONSTRAINTS, "551d20", "551d25"]);
-/** RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and Ed25519. */
+/** Matches the OIDs of the accepted signature algorithms: RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and Ed25519. */
 const STRONG_SIGNATURE = /^(?:2a864886f70d01010[bcd]|2a8648ce3d04030[234]|2b6570)$/;
 const RSA_BITS_MIN = 1024;
-/** More than any real chain has. The search for a chain takes the square of it. */
-const SHOWN_MAX = 10;
+/** The most certificates that a peer may present. No real chain has that many, and the search for a chain is quadratic. */
+const CHAIN_LENGTH_MAX = 10;
 
 /**
  * Returns whether etcd accepts a certificate that OpenSSL has refused. Go ignores the key usage and the Netscape type of a certificate,
  * knows `anyExtendedKeyUsage`, and tries every CA that has the issuer's name. Chains with constraints on names or policies stay refused.
  *
- * @param shown The certificates that the other side has sent, its own first.
+ * @param presented The certificates that the peer has presented, the leaf first.
  */
 export function hasPlainChain(
-  shown: readonly X509Certificate[],
+  presented: readonly X509Certificate[],
   trusted: readonly X509Certificate[],
   role: TlsRole,
 ): boolean {
-  const [own, ...between] = shown;
-  if (own === undefined || shown.length > SHOWN_MAX) return false;
+  const [leaf, ...intermediates] = presented;
+  if (leaf === undefined || presented.length > CHAIN_LENGTH_MAX) return false;
   const isValid = (certificate: X509Certificate): boolean => isValidFor(certificate, role);
   try {
-    if (!isValid(own)) return false;
-    if (trusted.some(({ raw }) => raw.equals(own.raw))) return true;
-    // The search goes down from the trusted CAs, so no key of a stranger is ever used.
+    if (!isValid(leaf)) return false;
+    if (trusted.some(({ raw }) => raw.equals(leaf.raw))) return true;
+    // The search goes down from the trusted CAs, so no untrusted key is ever used to verify a signature.
     let issuers = trusted
       .filter((ca) => (ca.ca || fieldsOf(ca).isVersion1) && isValid(ca))
       .map((ca) => ({ ca, pathLength: pathLengthOf(fieldsOf(ca)) }));
-    let waiting = between.filter((ca) => ca.ca && isValid(ca));
+    let unverified = intermediates.filter((ca) => ca.ca && isValid(ca));
     while (issuers.length > 0) {
-      if (issuers.some(({ ca }) => isSignedBy(own, ca))) return true;
-      const above = issuers.filter(({ pathLength }) => pathLength > 0);
-      issuers = waiting.flatMap((ca) => {
-        const issuer = above.find((each) => isSignedBy(ca, each.ca));
+      if (issuers.some(({ ca }) => isSignedBy(leaf, ca))) return true;
+      const eligibleIssuers = issuers.filter(({ pathLength }) => pathLength > 0);
+      issuers = unverified.flatMap((ca) => {
+        const issuer = eligibleIssuers.find((candidate) => isSignedBy(ca, candidate.ca));
         if (issuer === undefined) return [];
         return [{ ca, pathLength: Math.min(issuer.pathLength - 1, pathLengthOf(fieldsOf(ca))) }];
       });
-      waiting = waiting.filter((each) => !issuers.some(({ ca }) => ca === each));
+      unverified = unverified.filter((candidate) => !issuers.some(({ ca }) => ca === candidate));
     }
     return false;
   } catch (error) {
-    // OpenSSL's errors have a code, too: it can't read every key.
+    // OpenSSL throws for a key that it can't read. Such a chain is refused too.
     if (error instanceof DerError || String((error as NodeJS.ErrnoException).code).startsWith("ERR_OSSL"))
       return false;
     throw error;
   }
 }
 
-/** A certificate that names no usages has all of them. */
+/** Whether a certificate's extended key usage allows this role. A certificate that names no usages has all of them. */
 export function hasUsage(certificate: X509Certificate, role: TlsRole): boolean {
   // Node's `keyUsage` is the extended key usage.
   const usages = certificate.keyUsage as readonly string[] | undefined;
-  return usages === undefined || usages.includes(USAGES[role]) || usages.includes(USAGES.any);
+  return usages === undefined || usages.includes(EXTENDED_KEY_USAGES[role]) || usages.includes(EXTENDED_KEY_USAGES.any);
 }
 
 function isValidFor(certificate: X509Certificate, role: TlsRole): boolean {
@@ -84,7 +84,7 @@ function isSignedBy(certificate: X509Certificate, ca: X509Certificate): boolean 
   );
 }
 
-/** Returns how many CAs may stand below this one. */
+/** Returns the path length constraint: how many CAs may be below this one. */
 function pathLengthOf({ extensions }: CertificateFields): number {
   const value = extensions.get(BASIC_CONSTRAINTS)?.value;
   if (value === undefined) return Infinity;

@@ -5,9 +5,9 @@ import type { Revocations } from "./revocations";
 
 /** The names that a client's or member's certificate may have. */
 export interface AllowedNames {
-  /** One of them must be the common name. */
+  /** The common name must be one of these. */
   readonly commonNames?: readonly string[] | undefined;
-  /** One of them must be a DNS name or IP address in subjectAltName. A certificate for `*.example.com` has `a.example.com`. */
+  /** One of these must be a DNS name or IP address in subjectAltName. A certificate for `*.example.com` matches `a.example.com`. */
   readonly hostnames?: readonly string[] | undefined;
 }
 
@@ -23,20 +23,20 @@ export function hasAllowedName(
 /**
  * Returns the revoked certificate of a chain, if there is one.
  *
- * @param shown The certificates that the other side has sent, its own first. As in etcd, only their serial numbers are compared.
- * @param trusted An intermediate CA among them counts, too. Otherwise its clients would get in by not sending it.
+ * @param presented The certificates that the peer has presented, the leaf first. As in etcd, only their serial numbers are compared.
+ * @param trusted An intermediate CA among them is checked too. Otherwise its clients would get in by not sending it.
  */
 export function revokedIn(
-  shown: readonly X509Certificate[],
+  presented: readonly X509Certificate[],
   trusted: readonly X509Certificate[],
   { serials, serialsByIssuer }: Revocations,
 ): X509Certificate | undefined {
-  // A root certificate can't be revoked, and many have a small number that another CA has used, too.
+  // Roots are skipped: they can't be revoked, and many have a small serial number that another CA has used too.
   const isRoot = (certificate: X509Certificate): boolean => certificate.checkIssued(certificate);
-  const revoked = shown.find((each, at) => serials.has(each.serialNumber) && (at === 0 || !isRoot(each)));
+  const revoked = presented.find((certificate, index) => serials.has(certificate.serialNumber) && (index === 0 || !isRoot(certificate)));
   if (revoked !== undefined) return revoked;
-  // A set also visits what is added during the loop.
-  const chain = new Set(shown);
+  // Extends the chain with the trusted intermediates. A loop over a `Set` also visits what is added meanwhile.
+  const chain = new Set(presented);
   for (const certificate of chain)
     for (const ca of trusted) if (!isRoot(ca) && certificate.checkIssued(ca)) chain.add(ca);
   return trusted.find(
@@ -44,7 +44,7 @@ export function revokedIn(
   );
 }
 
-/** If there are several, Go takes the last one, and so does etcd. */
+/** Returns the common name. If there are several, Go takes the last one, and so does etcd. */
 export function commonNameOf(certificate: X509Certificate): string | undefined {
   const names: unknown = (certificate.toLegacyObject().subject as { readonly CN?: unknown } | undefined)?.CN;
   return Array.isArray(names) ? (names as string[]).at(-1) : (names as string | undefined);

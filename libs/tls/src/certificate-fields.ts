@@ -10,20 +10,24 @@ export interface CertificateFields {
   readonly extensions: ReadonlyMap<string, { readonly isCritical: boolean; readonly value: Uint8Array }>;
 }
 
-const VERSION = 0xa0;
-const EXTENSIONS = 0xa3;
+const VERSION_TAG = 0xa0;
+const EXTENSIONS_TAG = 0xa3;
 
-/** @throws {DerError} */
+/**
+ * Parses the DER of a certificate for the fields that Node doesn't expose.
+ *
+ * @throws {DerError}
+ */
 export function fieldsOf({ raw }: X509Certificate): CertificateFields {
   const fields = new DerReader(raw).enter(DER.sequence).enter(DER.sequence);
-  const isVersion1 = fields.next !== VERSION;
-  if (!isVersion1) fields.read(VERSION);
+  const isVersion1 = fields.next !== VERSION_TAG;
+  if (!isVersion1) fields.read(VERSION_TAG);
   fields.read(DER.integer); // serial number
   const signatureAlgorithm = fields.enter(DER.sequence).readHex(DER.objectId);
   const issuer = fields.readHex(DER.sequence);
-  while (fields.next !== undefined && fields.next !== EXTENSIONS) fields.read(fields.next);
+  while (fields.next !== undefined && fields.next !== EXTENSIONS_TAG) fields.read(fields.next);
   const extensions = new Map<string, { readonly isCritical: boolean; readonly value: Uint8Array }>();
-  const list = fields.next === undefined ? undefined : fields.enter(EXTENSIONS).enter(DER.sequence);
+  const list = fields.next === undefined ? undefined : fields.enter(EXTENSIONS_TAG).enter(DER.sequence);
   while (list?.next !== undefined) {
     const extension = list.enter(DER.sequence);
     const id = extension.readHex(DER.objectId);

@@ -13,12 +13,12 @@ export interface TlsFlags {
 
 /** Paths of files in PEM. */
 export interface CertificateFiles {
-  /** The certificate with its intermediate certificates, and its key. They need each other. */
+  /** The certificate with its intermediate certificates, and its key. Give both or neither. */
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
   /** The CAs that sign the certificates of the other side. */
   readonly trustedCa?: string | undefined;
-  /** Default: those of the client port. */
+  /** The flag names for error messages. Default: those of the client port. */
   readonly flags?: TlsFlags | undefined;
 }
 
@@ -59,7 +59,7 @@ const KEY_START = /-----BEGIN (?:[A-Z0-9]+ )?PRIVATE KEY-----/;
 const ENCRYPTED_KEY = /-----BEGIN ENCRYPTED PRIVATE KEY-----|^Proc-Type: *4, *ENCRYPTED/m;
 
 /**
- * Reads the files of every listener and every outgoing connection.
+ * Reads and validates a certificate, its key and the trusted CAs. All listeners and outgoing connections use it.
  *
  * @throws {TlsFilesError}
  */
@@ -88,7 +88,7 @@ export function readTlsFile<Content>(
 }
 
 /**
- * Returns all certificates, whatever stands around them. OpenSSL would skip a corrupt one, so a half written file would lock clients out.
+ * Parses all PEM certificates of a file, and ignores other text. OpenSSL would skip a corrupt one, so a half written file would lock clients out.
  *
  * @throws {Error} The file has no certificate in PEM, or a corrupt one.
  */
@@ -106,7 +106,7 @@ export function certificatesIn(file: Buffer): X509Certificate[] {
 }
 
 function readPair(certPath: string, keyPath: string, flags: TlsFlags, read: ReadFile): Certificates {
-  const privateKey = readTlsFile(flags.key, keyPath, keyIn, read);
+  const privateKey = readTlsFile(flags.key, keyPath, parsePrivateKey, read);
   return readTlsFile(
     flags.cert,
     certPath,
@@ -122,7 +122,7 @@ function readPair(certPath: string, keyPath: string, flags: TlsFlags, read: Read
   );
 }
 
-function keyIn(file: Buffer): KeyObject {
+function parsePrivateKey(file: Buffer): KeyObject {
   const text = file.toString("latin1");
   if (ENCRYPTED_KEY.test(text))
     throw new Error("the key is encrypted. Remove its passphrase with: openssl pkey -in OLD -out NEW");

@@ -1,4 +1,4 @@
-/** The tags of DER that certificates and lists of revoked ones use. */
+/** The DER tags that certificates and CRLs use. */
 export const DER = {
   boolean: 0x01,
   integer: 0x02,
@@ -18,28 +18,32 @@ export class DerError extends Error {
 
 /** Steps through the values of a DER encoding. */
 export class DerReader {
-  #at = 0;
+  #offset = 0;
 
   constructor(private readonly bytes: Uint8Array) {}
 
   /** The tag of the next value, or `undefined` at the end. */
   get next(): number | undefined {
-    return this.bytes[this.#at];
+    return this.bytes[this.#offset];
   }
 
-  /** The content of the next value, which must have this tag. @throws {DerError} */
+  /**
+   * Reads the content of the next value, which must have this tag.
+   *
+   * @throws {DerError}
+   */
   read(tag: number): Uint8Array {
-    let length = this.bytes[this.#at + 1];
-    let start = this.#at + 2;
+    let length = this.bytes[this.#offset + 1];
+    let start = this.#offset + 2;
     if (this.next !== tag || length === undefined) throw new DerError("a value is missing");
     if (length >= 0x80) {
       const end = start + (length & 0x7f);
       if (end === start || end > start + 4) throw new DerError("a length is invalid");
       for (length = 0; start < end; start += 1) length = length * 256 + (this.bytes[start] ?? NaN);
     }
-    this.#at = start + length;
-    if (!(this.#at <= this.bytes.length)) throw new DerError("a value is incomplete");
-    return this.bytes.subarray(start, this.#at);
+    this.#offset = start + length;
+    if (!(this.#offset <= this.bytes.length)) throw new DerError("a value is incomplete");
+    return this.bytes.subarray(start, this.#offset);
   }
 
   readHex(tag: number): string {

@@ -14,7 +14,7 @@ export function isForHost(certificate: X509Certificate, host: string): boolean {
   return names.includes(`dns:${name}`) || names.includes(`dns:${wildcard}`);
 }
 
-/** The rule of the command line and the client library. They also accept what Node accepts: a host in the common name. */
+/** Verifies a server's host name as the command line and the client library do. Besides subjectAltName, they accept a host in the common name, as Node does. */
 export function isForServer(certificate: X509Certificate, host: string): boolean {
   return (
     isForHost(certificate, host) || checkServerIdentity(host, certificate.toLegacyObject()) === undefined

@@ -8,16 +8,16 @@ export type { CertificatePair, CertificateRequest, RevocationRequest };
  * @param issuer The CA. Without it, the certificate signs itself.
  */
 export function issueCertificate(request: CertificateRequest, issuer?: CertificatePair): CertificatePair {
-  return signing().signCertificate(request, issuer);
+  return loadSigningModule().signCertificate(request, issuer);
 }
 
 /** Makes a list of revoked certificates (CRL), in PEM. */
 export function issueRevocations(request: RevocationRequest, issuer: CertificatePair): string {
-  return signing().signRevocations(request, issuer);
+  return loadSigningModule().signRevocations(request, issuer);
 }
 
-/** Few processes need this, and the library for X.509 takes long to load. */
-function signing(): typeof import("./sign-certificate") {
+/** Loads the signing code lazily, because few processes need it, and its X.509 library is slow to load. */
+function loadSigningModule(): typeof import("./sign-certificate") {
   // eslint-disable-next-line @typescript-eslint/no-require-imports
   return require("./sign-certificate") as typeof import("./sign-certificate");
 }
@@ -25,7 +25,7 @@ function signing(): typeof import("./sign-certificate") {
 export interface SelfSignedRequest {
   /** Names and IP addresses of the server. */
   readonly hosts: readonly string[];
-  /** How long the certificate is valid. Default: 1. */
+  /** How many years the certificate is valid. Default: 1. */
   readonly years?: number;
 }
 

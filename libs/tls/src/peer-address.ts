@@ -8,7 +8,7 @@ export interface NameLookups {
   nameOf(address: string): Promise<string>;
 }
 
-const SYSTEM: NameLookups = {
+const SYSTEM_RESOLVER: NameLookups = {
   addressesOf: async (name) => (await lookup(name, { all: true })).map(({ address }) => address),
   nameOf: async (address) => (await lookupService(address, 0)).hostname,
 };
@@ -25,7 +25,7 @@ export function namesHosts({ subjectAltName = "" }: X509Certificate): boolean {
 export async function isForAddress(
   certificate: X509Certificate,
   remoteAddress: string,
-  lookups: NameLookups = SYSTEM,
+  lookups: NameLookups = SYSTEM_RESOLVER,
 ): Promise<boolean> {
   if (!namesHosts(certificate) || isForHost(certificate, remoteAddress)) return true;
   const address = remoteAddress.replace(/%.*/, "");
@@ -35,22 +35,22 @@ export async function isForAddress(
     .split(", ")
     .flatMap((entry) => /^dns:(.+)$/.exec(entry)?.[1] ?? []);
   if (names.length === 0) return false;
-  const endings = names.filter((name) => name.startsWith("*.")).map((name) => name.slice(1));
-  const leadsThere = async (name: string): Promise<boolean> =>
+  const wildcardSuffixes = names.filter((name) => name.startsWith("*.")).map((name) => name.slice(1));
+  const resolvesToAddress = async (name: string): Promise<boolean> =>
     (await lookups.addressesOf(name)).includes(address);
-  const hasItsName = async (): Promise<boolean> => {
+  const matchesReverseLookup = async (): Promise<boolean> => {
     const name = (await lookups.nameOf(address)).toLowerCase().replace(/\.$/, "");
-    if (names.includes(name) || endings.some((ending) => name.endsWith(ending))) return true;
+    if (names.includes(name) || wildcardSuffixes.some((suffix) => name.endsWith(suffix))) return true;
     // A certificate for pods often leaves out the cluster's domain, which the resolver adds: *.peers.default.svc.
-    return await isAnyTrue(endings.map((ending) => leadsThere(name.split(".")[0]! + ending)));
+    return await isAnyTrue(wildcardSuffixes.map((suffix) => resolvesToAddress(name.split(".")[0]! + suffix)));
   };
-  return await isAnyTrue([...names.filter((name) => !name.startsWith("*.")).map(leadsThere), hasItsName()]);
+  return await isAnyTrue([...names.filter((name) => !name.startsWith("*.")).map(resolvesToAddress), matchesReverseLookup()]);
 }
 
-/** Doesn't wait for slow lookups once one has found the address. A lookup that fails counts as false. */
+/** Resolves to true as soon as one lookup does, without waiting for slower ones. A lookup that fails counts as false. */
 function isAnyTrue(results: readonly Promise<boolean>[]): Promise<boolean> {
   return new Promise((resolve) => {
-    const heard = results.map(async (result) => (await result) && resolve(true));
-    void Promise.allSettled(heard).then(() => resolve(false));
+    const pending = results.map(async (result) => (await result) && resolve(true));
+    void Promise.allSettled(pending).then(() => resolve(false));
   });
 }

@@ -2,7 +2,7 @@ import { DER, DerError, DerReader } from "./der-reader";
 
 /** The serial numbers of revoked certificates, from one list (CRL) or several. */
 export interface Revocations {
-  /** In hexadecimal, as in Node's `X509Certificate.serialNumber`. */
+  /** The serial numbers in hexadecimal, as in Node's `X509Certificate.serialNumber`. */
   readonly serials: ReadonlySet<string>;
   /** The same numbers, by the name of the CA that has revoked them: its DER in hexadecimal. */
   readonly serialsByIssuer: ReadonlyMap<string, ReadonlySet<string>>;
@@ -40,14 +40,18 @@ export function readRevocations(file: Uint8Array): Revocations {
       if (next !== undefined && (nextUpdate === undefined || next < nextUpdate)) nextUpdate = next;
     }
   } catch (error) {
-    throw error instanceof DerError ? notAList() : error;
+    throw error instanceof DerError ? invalidListError() : error;
   }
   const lists = [...serialsByIssuer.values()];
   const serials = lists.length === 1 ? lists[0]! : new Set(lists.flatMap((list) => [...list]));
   return { serials, serialsByIssuer, nextUpdate };
 }
 
-/** Adds the serial numbers of a list in DER. @returns Its `nextUpdate`. */
+/**
+ * Adds the serial numbers of a CRL in DER to `serialsByIssuer`.
+ *
+ * @returns The CRL's `nextUpdate`.
+ */
 function readList(der: Uint8Array, serialsByIssuer: Map<string, Set<string>>): Date | undefined {
   const list = new DerReader(der).enter(SEQUENCE).enter(SEQUENCE);
   if (list.next === INTEGER) list.read(INTEGER); // version
@@ -61,17 +65,17 @@ function readList(der: Uint8Array, serialsByIssuer: Map<string, Set<string>>): D
       : undefined;
   if (list.next !== SEQUENCE) return nextUpdate; // nothing is revoked
   const revoked = list.enter(SEQUENCE);
-  while (revoked.next !== undefined) serials.add(serialOf(revoked.enter(SEQUENCE).read(INTEGER)));
+  while (revoked.next !== undefined) serials.add(formatSerial(revoked.enter(SEQUENCE).read(INTEGER)));
   return nextUpdate;
 }
 
-function notAList(): RevocationListError {
+function invalidListError(): RevocationListError {
   return new RevocationListError("this is no list of revoked certificates (CRL) in PEM or DER");
 }
 
-function serialOf(integer: Uint8Array): string {
+function formatSerial(integer: Uint8Array): string {
   const hex = integer.toHex().toUpperCase();
-  if (integer.length === 0) throw notAList();
+  if (integer.length === 0) throw invalidListError();
   // Some CAs sign certificates with negative numbers, although RFC 5280 forbids it.
   if (integer[0]! >= 0x80) {
     const size = integer.length * 8;
@@ -92,6 +96,6 @@ function readTime(tag: number, content: Uint8Array): Date {
   const [, year, month, day, hour, minute, second] =
     /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/.exec(full) ?? [];
   const time = new Date(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
-  if (Number.isNaN(time.getTime())) throw notAList();
+  if (Number.isNaN(time.getTime())) throw invalidListError();
   return time;
 }

@@ -5,14 +5,14 @@ import {
   type SecureContextOptions,
 } from "node:tls";
 
-/** Bun has BoringSSL, which has no security levels and throws if it is given one. */
-const HAS_LEVELS = process.versions["boringssl"] === undefined;
+/** Whether the TLS library has security levels. Bun has BoringSSL, which has none and throws if it is given one. */
+const HAS_SECURITY_LEVELS = process.versions["boringssl"] === undefined;
 
 /** Returns a context that accepts the CAs and key sizes that etcd accepts. */
 export function secureContextOf(options: SecureContextOptions): SecureContext {
   const { ciphers = DEFAULT_CIPHERS, ca } = options;
   // Node refuses a level in a list that has only suites of TLS 1.3.
-  const takesLevel = HAS_LEVELS && ciphers.split(":").some((name) => !name.startsWith("TLS_"));
+  const takesLevel = HAS_SECURITY_LEVELS && ciphers.split(":").some((name) => !name.startsWith("TLS_"));
   return createSecureContext({
     ...options,
     // Level 1 has Go's limits: RSA keys from 1024 bits on, and no signatures with SHA-1.

@@ -9,7 +9,7 @@ import { selfSignedCertificate, type SelfSignedRequest } from "./issue-certifica
 
 /**
  * Returns the paths of a self-signed certificate and its key, `cert.pem` and `key.pem` in `directory` as with etcd. As in etcd, they are
- * kept over restarts. They are made anew if they are missing, unusable or expired.
+ * kept across restarts. They are regenerated if they are missing, unusable or expired.
  *
  * @throws {TlsFilesError} The files can't be read or written.
  */
@@ -17,7 +17,7 @@ export function selfSignedFiles(
   directory: string,
   request: SelfSignedRequest,
 ): { readonly cert: string; readonly key: string } {
-  const files = filesIn(directory);
+  const files = certificatePaths(directory);
   try {
     if (!isUsable(files)) {
       const { cert, key } = selfSignedCertificate(request);
@@ -36,23 +36,23 @@ export function selfSignedFiles(
 /** True if {@link selfSignedFiles} would use the files in `directory` as they are, and so write nothing. */
 export function hasSelfSignedFiles(directory: string): boolean {
   try {
-    return isUsable(filesIn(directory));
+    return isUsable(certificatePaths(directory));
   } catch {
     return false; // they can't be read
   }
 }
 
-/** Several gateways may share the directory and start at the same time. So each writes under a name of its own. */
+/** Replaces a file atomically. Several gateways may share the directory and start at the same time, so each uses its own temporary file. */
 function write(path: string, text: string): void {
-  const unfinished = `${path}.${randomUUID()}`;
+  const temporaryPath = `${path}.${randomUUID()}`;
   try {
-    replaceFile(path, text, 0o600, unfinished);
+    replaceFile(path, text, 0o600, temporaryPath);
   } finally {
-    rmSync(unfinished, { force: true });
+    rmSync(temporaryPath, { force: true });
   }
 }
 
-function filesIn(directory: string): { readonly cert: string; readonly key: string } {
+function certificatePaths(directory: string): { readonly cert: string; readonly key: string } {
   return { cert: join(directory, "cert.pem"), key: join(directory, "key.pem") };
 }
 

@@ -45,7 +45,7 @@ import {
 } from "@peculiar/asn1-x509";
 
 export interface CertificateRequest {
-  /** Default: none. etcd takes it for the user of a client. */
+  /** The common name. etcd uses it as a client's user name. Default: none. */
   readonly commonName?: string;
   /** Host names and IP addresses of the owner. */
   readonly hosts: readonly string[];
@@ -53,7 +53,7 @@ export interface CertificateRequest {
   readonly validFrom?: number;
   /** The end of its validity, in milliseconds since 1970. */
   readonly validUntil: number;
-  /** What the owner may be, or whether it signs certificates itself. */
+  /** The certificate's purpose. "authority" makes a CA, which signs other certificates. */
   readonly uses: "server" | "client" | "both" | "authority";
 }
 
@@ -70,7 +70,7 @@ export interface RevocationRequest {
   readonly nextUpdate: number;
 }
 
-/** Clients with a clock that is behind accept the certificate, too. */
+/** How far a certificate is backdated, so that clients whose clock is behind accept it too. */
 const CLOCK_SKEW_MS = 60 * 60 * 1000;
 const ORGANIZATION = "2.5.4.10";
 const COMMON_NAME = "2.5.4.3";
@@ -88,11 +88,11 @@ export function signCertificate(request: CertificateRequest, issuer?: Certificat
     privateKeyEncoding: { type: "pkcs8", format: "pem" },
   });
   const now = Date.now();
-  const subject = nameOf(request);
-  const authority = issuer && certificateIn(issuer);
+  const subject = subjectName(request);
+  const authority = issuer && parseTbsCertificate(issuer);
   const tbsCertificate = new TBSCertificate({
     version: Version.v3,
-    serialNumber: serialNumber(),
+    serialNumber: randomSerialNumber(),
     signature: ECDSA_WITH_SHA256,
     issuer: authority?.subject ?? subject,
     subject,
@@ -101,7 +101,7 @@ export function signCertificate(request: CertificateRequest, issuer?: Certificat
       notAfter: new Date(request.validUntil),
     }),
     subjectPublicKeyInfo: AsnConvert.parse(publicKey, SubjectPublicKeyInfo),
-    extensions: extensionsFor(request, publicKey, authority),
+    extensions: buildExtensions(request, publicKey, authority),
   });
   const certificate = new Certificate({
     tbsCertificate,
@@ -117,7 +117,7 @@ export function signRevocations({ serials, nextUpdate }: RevocationRequest, issu
   const tbsCertList = new TBSCertList({
     version: Version.v2,
     signature: ECDSA_WITH_SHA256,
-    issuer: certificateIn(issuer).subject,
+    issuer: parseTbsCertificate(issuer).subject,
     thisUpdate: new Time(now),
     nextUpdate: new Time(new Date(nextUpdate)),
     ...(serials.length > 0 && {
@@ -138,7 +138,7 @@ export function signRevocations({ serials, nextUpdate }: RevocationRequest, issu
   return toPem("X509 CRL", list);
 }
 
-function nameOf({ commonName }: CertificateRequest): Name {
+function subjectName({ commonName }: CertificateRequest): Name {
   const attributes = [
     [ORGANIZATION, "quorate"] as const,
     ...(commonName ? [[COMMON_NAME, commonName] as const] : []),
@@ -153,11 +153,11 @@ function nameOf({ commonName }: CertificateRequest): Name {
   );
 }
 
-function certificateIn({ cert }: CertificatePair): TBSCertificate {
+function parseTbsCertificate({ cert }: CertificatePair): TBSCertificate {
   return AsnConvert.parse(new X509Certificate(cert).raw, Certificate).tbsCertificate;
 }
 
-function extensionsFor(
+function buildExtensions(
   { hosts, uses }: CertificateRequest,
   publicKey: Uint8Array,
   authority: TBSCertificate | undefined,
@@ -167,19 +167,19 @@ function extensionsFor(
   const names = [...new Set(hosts)].map((host) =>
     isIP(host) === 0 ? new GeneralName({ dNSName: host }) : new GeneralName({ iPAddress: host }),
   );
-  const signs = uses === "authority";
+  const isCa = uses === "authority";
   return new Extensions([
-    extension(id_ce_basicConstraints, true, new BasicConstraints({ cA: signs })),
+    extension(id_ce_basicConstraints, true, new BasicConstraints({ cA: isCa })),
     extension(
       id_ce_keyUsage,
       true,
       new KeyUsage(
-        signs
+        isCa
           ? KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign
           : KeyUsageFlags.digitalSignature | KeyUsageFlags.keyEncipherment,
       ),
     ),
-    ...(signs
+    ...(isCa
       ? []
       : [
           extension(
@@ -211,7 +211,11 @@ function extensionsFor(
   ]);
 }
 
-/** @param publicKey In DER. */
+/**
+ * Returns the key identifier of a public key in DER: its SHA-1 hash.
+ *
+ * @param publicKey In DER.
+ */
 function keyIdOf(publicKey: Uint8Array): ArrayBuffer {
   return toArrayBuffer(createHash("sha1").update(publicKey).digest());
 }
@@ -220,14 +224,14 @@ function signatureOf(content: object, key: string): ArrayBuffer {
   return toArrayBuffer(sign("sha256", Buffer.from(AsnConvert.serialize(content)), createPrivateKey(key)));
 }
 
-/** A positive number without leading zero bytes. */
-function serialNumber(): ArrayBuffer {
+/** Returns a random serial number that is positive and has no leading zero bytes. */
+function randomSerialNumber(): ArrayBuffer {
   const bytes = randomBytes(16);
   bytes[0] = (bytes[0]! & 0x3f) | 0x40;
   return toArrayBuffer(bytes);
 }
 
-/** In DER, a first bit of 1 would make the number negative. */
+/** Prepends a zero byte if the first bit is 1, which would make the number negative in DER. */
 function positive(bytes: Buffer): Buffer {
   return (bytes[0] ?? 0) >= 0x80 ? Buffer.concat([Buffer.alloc(1), bytes]) : bytes;
 }

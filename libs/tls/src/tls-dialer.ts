@@ -5,10 +5,7 @@ import { isForHost, isForServer } from "./host-names";
 import { systemAuthorities, TlsGuard, type TlsGuardDependencies, type TlsGuardOptions } from "./tls-guard";
 
 export interface TlsDialerOptions extends TlsGuardOptions {
-  /**
-   * Who answers. A "member" needs its host in subjectAltName. A "server" may have it in its common name, and may have one of Node's CAs.
-   * "any-host" needs only a valid certificate. With "anybody", the connection is only encrypted.
-   */
+  /** How the server is verified. A "member" needs its host in subjectAltName. A "server" may have it in its common name, and may be signed by one of Node's bundled CAs. "any-host" needs only a valid certificate. With "anybody", the connection is encrypted but not verified. */
   readonly expects: "member" | "server" | "any-host" | "anybody";
 }
 
@@ -24,7 +21,7 @@ type Target = Pick<ConnectionOptions, "host" | "port" | "path" | "socket" | "ALP
 
 /** Opens connections with TLS. */
 export class TlsDialer {
-  readonly #guard: TlsGuard;
+  readonly #verifier: TlsGuard;
 
   /** @throws {TlsFilesError} */
   constructor(
@@ -34,13 +31,10 @@ export class TlsDialer {
     const { files, expects } = options;
     const trustsSystem = files.trustedCa === undefined && expects !== "anybody";
     const ca = trustsSystem && [...systemAuthorities(), ...(expects === "server" ? getCACertificates() : [])];
-    this.#guard = new TlsGuard(options, dependencies, ca ? { ca: [...new Set(ca)] } : {});
+    this.#verifier = new TlsGuard(options, dependencies, ca ? { ca: [...new Set(ca)] } : {});
   }
 
-  /**
-   * Connects to `host`, or to a path or over a socket where `host` is expected. Write nothing before `connected` is called.
-   * A socket whose server is refused gets a {@link ServerRefusedError} instead.
-   */
+  /** Connects to `host`, or to a path or over a socket at which `host` is expected. Write nothing before `connected` is called. If the server's certificate is refused, the socket is destroyed with a {@link ServerRefusedError} instead. */
   connect(target: Target, connected: () => void): TLSSocket {
     const socket = this.inspect(target, (refusal) => {
       if (refusal === undefined) connected();
@@ -49,19 +43,19 @@ export class TlsDialer {
     return socket;
   }
 
-  /** Like {@link connect}, but the connection to a refused server stays open, so that the caller can close it in order. Write nothing to it. */
-  inspect(target: Target, judged: (refusal: string | undefined) => void): TLSSocket {
+  /** Like {@link connect}, but the connection to a refused server stays open, so that the caller can close it gracefully. Write nothing to it. */
+  inspect(target: Target, onVerified: (refusal: string | undefined) => void): TLSSocket {
     const { host = "localhost" } = target;
     const socket: TLSSocket = connect(
       {
         ...target,
         ...(isIP(host) === 0 && { servername: host }),
-        secureContext: this.#guard.context(),
-        // The guard decides, with OpenSSL's verdict on the chain.
+        secureContext: this.#verifier.context(),
+        // `TlsVerifier` decides instead, and takes OpenSSL's result for the chain into account.
         rejectUnauthorized: false,
         checkServerIdentity: () => undefined,
       },
-      () => judged(this.#reasonToRefuse(socket, host)),
+      () => onVerified(this.#reasonToRefuse(socket, host)),
     );
     return socket;
   }
@@ -69,12 +63,12 @@ export class TlsDialer {
   #reasonToRefuse(socket: TLSSocket, host: string): string | undefined {
     const { expects } = this.options;
     if (expects === "anybody") return undefined;
-    const isFor = expects === "member" ? isForHost : isForServer;
-    return this.#guard.judge(socket, {
+    const matchesHost = expects === "member" ? isForHost : isForServer;
+    return this.#verifier.judge(socket, {
       role: "server",
       chainError: socket.authorized ? undefined : String(socket.authorizationError),
       wrongHost: (certificate: X509Certificate) =>
-        expects === "any-host" || isFor(certificate, host)
+        expects === "any-host" || matchesHost(certificate, host)
           ? undefined
           : `its certificate is for ${certificate.subjectAltName ?? "no host"}, not for ${host}`,
     }).reason;

@@ -11,7 +11,7 @@ import {
 } from "./certificate-files";
 import { readRevocations, type Revocations } from "./revocations";
 
-/** Paths of files. */
+/** The paths of the TLS files of a listener or a dialer. */
 export interface TlsFiles extends CertificateFiles {
   /** Revoked certificates, in PEM or DER. */
   readonly crl?: string | undefined;
@@ -25,18 +25,22 @@ export interface TlsSecrets extends Certificates {
 /** Detects certificates that were replaced on disk, which happens before they expire. A disk that hangs doesn't block the thread. */
 export class TlsFileWatch {
   readonly #paths: readonly string[];
-  #stamp: string;
+  #fingerprint: string;
 
   constructor({ cert, key, trustedCa, crl }: TlsFiles) {
     this.#paths = [cert, key, trustedCa, crl].filter((path) => path !== undefined);
-    this.#stamp = this.#paths.map(firstStampOf).join();
+    this.#fingerprint = this.#paths.map(initialFingerprint).join();
   }
 
-  /** @returns The new contents, for {@link readTlsFiles}, if the files have changed since the last call. */
+  /**
+   * Returns a reader of the new contents, for {@link readTlsFiles}, if the files have changed since the last call.
+   *
+   * @returns The new contents, for {@link readTlsFiles}, if the files have changed since the last call.
+   */
   async changed(): Promise<ReadFile | undefined> {
-    const stamps = await Promise.all(this.#paths.map((path) => stat(path).then(stampOf, () => UNREADABLE)));
-    if (stamps.join() === this.#stamp) return undefined;
-    this.#stamp = stamps.join();
+    const fingerprints = await Promise.all(this.#paths.map((path) => stat(path).then(fileFingerprint, () => UNREADABLE)));
+    if (fingerprints.join() === this.#fingerprint) return undefined;
+    this.#fingerprint = fingerprints.join();
     const contents = await Promise.allSettled(this.#paths.map((path) => readSmallFileAsync(path)));
     return (path) => {
       const content = contents[this.#paths.indexOf(path)]!;
@@ -57,18 +61,18 @@ export function readTlsFiles(files: TlsFiles, read = readNow): TlsSecrets {
   };
 }
 
-/** Reading the file says why. */
+/** The fingerprint of a file whose `stat` fails. Reading the file then reports the cause. */
 const UNREADABLE = "unreadable";
 
 /** Returns a text that changes when a file is written or replaced. */
-function stampOf({ ino, size, mtimeMs, ctimeMs }: Stats): string {
+function fileFingerprint({ ino, size, mtimeMs, ctimeMs }: Stats): string {
   return `${ino}:${size}:${mtimeMs}:${ctimeMs}`;
 }
 
-function firstStampOf(path: string): string {
+function initialFingerprint(path: string): string {
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- at the start, just before the first read
-    return stampOf(statSync(path));
+    return fileFingerprint(statSync(path));
   } catch {
     return UNREADABLE;
   }

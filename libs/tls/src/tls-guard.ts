@@ -18,25 +18,25 @@ import { readTlsFiles, TlsFileWatch, type TlsFiles, type TlsSecrets } from "./tl
 
 export interface TlsGuardOptions {
   readonly files: TlsFiles;
-  /** A certificate that is in no file, in place of `files.cert` and `files.key`. */
+  /** An in-memory certificate and key, in place of `files.cert` and `files.key`. */
   readonly pair?: CertificatePair | undefined;
   /** The names that the certificate of the other side may have. Default: any. */
   readonly allowedNames?: AllowedNames | undefined;
-  /** Refuses a certificate that no server could use, also if the other side connects as a client. */
+  /** Accepts only certificates that are valid for a server, even if the peer connects as a client. */
   readonly admitsOnlyServers?: boolean | undefined;
   readonly minVersion?: SecureVersion | undefined;
   readonly maxVersion?: SecureVersion | undefined;
-  /** OpenSSL's names, separated by colons. Default: Node's choice. */
+  /** The cipher suites by OpenSSL's names, separated by colons. Default: Node's choice. */
   readonly ciphers?: string | undefined;
-  /** True if the guard serves only a few short connections. It then doesn't look for replaced files. */
+  /** True if only a few short connections are made. The files are then not watched for changes. */
   readonly isShortLived?: boolean | undefined;
 }
 
 export interface TlsGuardDependencies {
-  /** Gets what happens to certificates, and why connections are refused or ended. */
+  /** Logs reloaded certificates, and why connections are refused or closed. */
   readonly logger?:
-    Record<"info" | "warn", (message: string, facts?: Record<string, unknown>) => void> | undefined;
-  /** Called when a certificate that was once accepted is revoked, after its connections have ended. It may have none at that time. */
+    Record<"info" | "warn", (message: string, fields?: Record<string, unknown>) => void> | undefined;
+  /** Called when a certificate that was once accepted is revoked, after its connections were closed. It may have no open connection at that time. */
   readonly revoked?: (() => void) | undefined;
 }
 
@@ -50,7 +50,7 @@ export interface TlsPeer {
   readonly role: TlsRole;
   /** OpenSSL's code, if it has refused the chain. */
   readonly chainError: string | undefined;
-  /** Returns why the certificate is not that of the wanted server. */
+  /** Returns why the certificate is not for the expected server, or `undefined` if it is. */
   readonly wrongHost?: (certificate: X509Certificate) => string | undefined;
 }
 
@@ -59,9 +59,9 @@ export type TlsVerdict =
   | { readonly reason: string; readonly certificate?: undefined }
   | { readonly reason?: undefined; readonly certificate: X509Certificate };
 
-/** More certificates than members and applications have at a time. Older ones are forgotten. */
+/** How many accepted chains are remembered. That is more than members and applications use at a time. Older ones are forgotten. */
 const ACCEPTED_MAX = 4096;
-const CHECK_MS = 500;
+const FILE_POLL_MS = 500;
 
 const UNTRUSTED = "its certificate is not signed by a trusted CA";
 const CHAIN_ERRORS: Readonly<Record<string, string>> = {
@@ -80,22 +80,19 @@ export function lacksTrustedCa(chainError: string): boolean {
   return CHAIN_ERRORS[chainError] === UNTRUSTED;
 }
 
-/**
- * Keeps the certificates of a listener or of outgoing connections, and judges the other side. Replaced files count within a second, and
- * connections end when their certificate is revoked.
- */
+/** Holds the certificates of a listener or of outgoing connections, and verifies the peer's certificate. Replaced files take effect within a second, and connections are closed when their certificate is revoked. */
 export class TlsGuard {
-  readonly #parts: readonly { readonly files: TlsFiles; readonly watch: TlsFileWatch }[];
-  /** The certificates that each open connection has shown. Empty without a list of revoked ones. */
-  readonly #open = new Map<TLSSocket, readonly X509Certificate[]>();
+  readonly #fileGroups: readonly { readonly files: TlsFiles; readonly watch: TlsFileWatch }[];
+  /** The chain that each open connection has presented. Empty without a CRL. */
+  readonly #openConnections = new Map<TLSSocket, readonly X509Certificate[]>();
   /** The chains that were accepted, by their fingerprints. Empty without `dependencies.revoked`. */
-  readonly #accepted = new Map<string, readonly X509Certificate[]>();
+  readonly #acceptedChains = new Map<string, readonly X509Certificate[]>();
   #secrets: TlsSecrets = {};
   #trusted: readonly X509Certificate[] = [];
   #context: SecureContext;
-  #checked = Promise.resolve();
-  /** The list whose age was reported. */
-  #reported: Revocations | undefined;
+  #lastReload = Promise.resolve();
+  /** The expired CRL that was last warned about. */
+  #reportedExpiredCrl: Revocations | undefined;
 
   /**
    * @param more Further options of the context. Without `files.trustedCa`, `ca` has the trusted CAs.
@@ -106,13 +103,13 @@ export class TlsGuard {
     private readonly dependencies: TlsGuardDependencies,
     private readonly more: SecureContextOptions = {},
   ) {
-    // Each part is renewed apart: a new list of revoked certificates counts even if a new key is still missing.
-    const parts = partsOf(options.files);
-    this.#parts = parts.map((files) => ({ files, watch: new TlsFileWatch(files) }));
-    const secrets = parts.map((part) => readTlsFiles(part)).reduce((all, part) => ({ ...all, ...part }), {});
-    this.#context = this.#use({ ...secrets, ...options.pair });
-    this.#checkAge();
-    if (parts.length > 0 && options.isShortLived !== true) TlsGuard.#watch(new WeakRef(this));
+    // Each group of files is reloaded separately, so that a new CRL applies even while a new key is still missing.
+    const fileGroups = groupFiles(options.files);
+    this.#fileGroups = fileGroups.map((files) => ({ files, watch: new TlsFileWatch(files) }));
+    const secrets = fileGroups.map((part) => readTlsFiles(part)).reduce((all, part) => ({ ...all, ...part }), {});
+    this.#context = this.#applySecrets({ ...secrets, ...options.pair });
+    this.#warnIfCrlExpired();
+    if (fileGroups.length > 0 && options.isShortLived !== true) TlsGuard.#watch(new WeakRef(this));
   }
 
   /** Returns the context for the next handshake. */
@@ -120,89 +117,92 @@ export class TlsGuard {
     return this.#context;
   }
 
-  /** Resolves once files that were replaced before the call count. */
+  /** Reloads the files that have changed. Resolves once all files that were replaced before the call are in use. */
   checkFiles(): Promise<void> {
-    this.#checked = this.#checked.then(() => this.#reload());
-    return this.#checked;
+    this.#lastReload = this.#lastReload.then(() => this.#reload());
+    return this.#lastReload;
   }
 
-  /** Call it once: Node gives the chain of a socket only to the first caller. */
+  /** Verifies the peer's certificate chain. Call it once per socket, because Node gives the chain only to the first caller. */
   judge(socket: TLSSocket, peer: TlsPeer): TlsVerdict {
-    const shown: X509Certificate[] = [];
-    for (let at = socket.getPeerX509Certificate(); at !== undefined; at = at.issuerCertificate)
-      shown.push(at);
-    const reason = this.#reasonToRefuse(shown, peer);
+    const chain: X509Certificate[] = [];
+    let certificate = socket.getPeerX509Certificate();
+    while (certificate !== undefined) {
+      chain.push(certificate);
+      certificate = certificate.issuerCertificate;
+    }
+    const reason = this.#reasonToRefuse(chain, peer);
     if (reason !== undefined) return { reason };
     if (this.options.files.crl !== undefined) {
-      this.#open.set(socket, shown);
-      socket.once("close", () => this.#open.delete(socket));
-      if (this.dependencies.revoked !== undefined) this.#remember(shown);
+      this.#openConnections.set(socket, chain);
+      socket.once("close", () => this.#openConnections.delete(socket));
+      if (this.dependencies.revoked !== undefined) this.#remember(chain);
     }
-    return { certificate: shown[0]! };
+    return { certificate: chain[0]! };
   }
 
-  #reasonToRefuse(shown: readonly X509Certificate[], peer: TlsPeer): string | undefined {
-    const { role, chainError, wrongHost } = peer;
-    const [own] = shown;
-    if (own === undefined) return "it has no certificate";
-    if (chainError !== undefined && !hasPlainChain(shown, this.#trusted, role)) {
+  #reasonToRefuse(chain: readonly X509Certificate[], peer: TlsPeer): string | undefined {
+    const { role, chainError, wrongHost: findHostMismatch } = peer;
+    const [leaf] = chain;
+    if (leaf === undefined) return "it has no certificate";
+    if (chainError !== undefined && !hasPlainChain(chain, this.#trusted, role)) {
       const text =
         chainError === "INVALID_PURPOSE"
           ? `its certificate is not valid for a ${role}`
           : (CHAIN_ERRORS[chainError] ?? "its certificate is invalid");
       return `${text} (${chainError})`;
     }
-    if (this.options.admitsOnlyServers === true && !hasUsage(own, "server"))
+    if (this.options.admitsOnlyServers === true && !hasUsage(leaf, "server"))
       return "its certificate is valid only for clients";
-    if (this.options.admitsOnlyServers === true && !namesHosts(own)) return "its certificate names no host";
-    if (!hasAllowedName(own, this.options.allowedNames ?? {})) return "its certificate has no allowed name";
-    return wrongHost?.(own) ?? this.#revocationOf(shown);
+    if (this.options.admitsOnlyServers === true && !namesHosts(leaf)) return "its certificate names no host";
+    if (!hasAllowedName(leaf, this.options.allowedNames ?? {})) return "its certificate has no allowed name";
+    return findHostMismatch?.(leaf) ?? this.#findRevocation(chain);
   }
 
-  #revocationOf(shown: readonly X509Certificate[]): string | undefined {
+  #findRevocation(chain: readonly X509Certificate[]): string | undefined {
     const { revocations } = this.#secrets;
-    const revoked = revocations && revokedIn(shown, this.#trusted, revocations);
+    const revoked = revocations && revokedIn(chain, this.#trusted, revocations);
     if (revoked === undefined) return undefined;
-    const whose = revoked === shown[0] ? "its certificate" : "the certificate of its CA";
-    return `${whose} is revoked: serial number ${revoked.serialNumber}`;
+    const subject = revoked === chain[0] ? "its certificate" : "the certificate of its CA";
+    return `${subject} is revoked: serial number ${revoked.serialNumber}`;
   }
 
-  #remember(shown: readonly X509Certificate[]): void {
-    this.#accepted.set(shown.map(({ fingerprint256 }) => fingerprint256).join(), shown);
-    if (this.#accepted.size > ACCEPTED_MAX) this.#accepted.delete(this.#accepted.keys().next().value!);
+  #remember(chain: readonly X509Certificate[]): void {
+    this.#acceptedChains.set(chain.map(({ fingerprint256 }) => fingerprint256).join(), chain);
+    if (this.#acceptedChains.size > ACCEPTED_MAX) this.#acceptedChains.delete(this.#acceptedChains.keys().next().value!);
   }
 
-  /** The timer doesn't keep the guard, so it ends with the guard's owner. One check follows the other, however long they take. */
-  static #watch(guard: WeakRef<TlsGuard>): void {
+  /** Polls the files. The timer holds only a weak reference, so polling ends when the verifier is garbage-collected. Checks never overlap, however long they take. */
+  static #watch(verifier: WeakRef<TlsGuard>): void {
     onBeat(
       backgroundClock,
-      CHECK_MS,
+      FILE_POLL_MS,
       () =>
-        void guard
+        void verifier
           .deref()
           ?.checkFiles()
-          .then(() => TlsGuard.#watch(guard)),
+          .then(() => TlsGuard.#watch(verifier)),
     );
   }
 
   async #reload(): Promise<void> {
     const { logger } = this.dependencies;
-    for (const { files, watch } of this.#parts) {
+    for (const { files, watch } of this.#fileGroups) {
       try {
         const read = await watch.changed();
         if (read === undefined) continue;
-        this.#context = this.#use({ ...this.#secrets, ...readTlsFiles(files, read) });
+        this.#context = this.#applySecrets({ ...this.#secrets, ...readTlsFiles(files, read) });
         logger?.info("replaced certificate files are in use");
-        this.#endRevoked();
+        this.#closeRevokedConnections();
       } catch (error) {
         const reason = messageOf(error);
         logger?.warn("cannot use replaced certificate files yet: the old ones stay in use", { reason });
       }
     }
-    this.#checkAge();
+    this.#warnIfCrlExpired();
   }
 
-  #use(secrets: TlsSecrets): SecureContext {
+  #applySecrets(secrets: TlsSecrets): SecureContext {
     const { minVersion, maxVersion, ciphers } = this.options;
     const { cert, key, ca = this.more.ca } = secrets;
     const context = secureContextOf({ ...this.more, cert, key, ca, minVersion, maxVersion, ciphers });
@@ -211,24 +211,24 @@ export class TlsGuard {
     return context;
   }
 
-  #endRevoked(): void {
-    for (const [socket, shown] of this.#open) {
-      const reason = this.#revocationOf(shown);
+  #closeRevokedConnections(): void {
+    for (const [socket, chain] of this.#openConnections) {
+      const reason = this.#findRevocation(chain);
       if (reason === undefined) continue;
       this.dependencies.logger?.warn("closed connection", { ...addressOf(socket), reason });
       socket.destroy();
     }
-    const revoked = [...this.#accepted].filter(([, shown]) => this.#revocationOf(shown) !== undefined);
-    for (const [fingerprints] of revoked) this.#accepted.delete(fingerprints);
+    const revoked = [...this.#acceptedChains].filter(([, chain]) => this.#findRevocation(chain) !== undefined);
+    for (const [fingerprints] of revoked) this.#acceptedChains.delete(fingerprints);
     if (revoked.length > 0) this.dependencies.revoked?.();
   }
 
-  /** As in etcd, an old list goes on to count. OpenSSL would refuse every client. */
-  #checkAge(): void {
+  /** Warns of an expired CRL. As in etcd, it stays in use, whereas OpenSSL would refuse every client. */
+  #warnIfCrlExpired(): void {
     const { revocations } = this.#secrets;
-    if (revocations?.nextUpdate === undefined || revocations === this.#reported) return;
+    if (revocations?.nextUpdate === undefined || revocations === this.#reportedExpiredCrl) return;
     if (revocations.nextUpdate.getTime() > Date.now()) return;
-    this.#reported = revocations;
+    this.#reportedExpiredCrl = revocations;
     this.dependencies.logger?.warn(
       "the list of revoked certificates is out of date: certificates revoked since then are accepted",
       { file: this.options.files.crl, nextUpdate: revocations.nextUpdate.toISOString() },
@@ -241,17 +241,17 @@ export function systemAuthorities(): string[] {
   return [...new Set(getCACertificates("system"))];
 }
 
-/** Returns the fields of a log line that name the other side. A closed socket has forgotten them. */
+/** Returns the peer's address as log fields. Call it early, because a closed socket no longer has them. */
 export function addressOf({ remoteAddress, remotePort }: RemoteAddress): RemoteAddress {
   return { remoteAddress: withoutMapping(remoteAddress), remotePort };
 }
 
-/** A socket that also takes IPv6 puts `::ffff:` before an address of IPv4. */
+/** Converts an IPv4-mapped address to plain IPv4. A dual-stack socket puts `::ffff:` before an IPv4 address. */
 export function withoutMapping<Address extends string | undefined>(address: Address): Address {
   return address?.replace(/^::ffff:/, "") as Address;
 }
 
-function partsOf({ cert, key, trustedCa, crl, flags }: TlsFiles): TlsFiles[] {
+function groupFiles({ cert, key, trustedCa, crl, flags }: TlsFiles): TlsFiles[] {
   return [
     ...(cert !== undefined && key !== undefined ? [{ cert, key, flags }] : []),
     ...(trustedCa !== undefined ? [{ trustedCa, flags }] : []),

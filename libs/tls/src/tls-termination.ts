@@ -17,13 +17,13 @@ import {
 export interface TlsOptions extends TlsGuardOptions {
   /** Whether clients need a certificate, signed by `files.trustedCa` or else by a CA that the system trusts. */
   readonly clientCertificates: boolean;
-  /** Refuses a certificate that is not for the address from which it is shown. etcd does that between members. */
+  /** Refuses a certificate that is not valid for the address from which the peer connects. etcd does that between members. */
   readonly checksAddress?: boolean | undefined;
   readonly minVersion: SecureVersion;
   readonly maxVersion: SecureVersion;
   /** The protocols of the connections, as ALPN names them. Default: HTTP/2 and HTTP/1.1. */
   readonly protocols?: readonly string[];
-  /** A client whose handshake takes more milliseconds is disconnected. Default: {@link HANDSHAKE_MS}. */
+  /** The handshake timeout, in milliseconds. Default: {@link HANDSHAKE_TIMEOUT_MS}. */
   readonly handshakeMs?: number;
 }
 
@@ -42,17 +42,17 @@ interface ServerSocket extends TLSSocket {
   _releaseControl(): void;
 }
 
-/** The longest handshake, so that a silent client can't keep a connection. */
+/** The default handshake timeout, so that an idle client can't keep a connection open. */
 export const HANDSHAKE_MS = 5000;
-/** The time that a refused client has to read why. */
+/** How long a refused client has to read the TLS alert that says why. */
 const ALERT_MS = 1000;
-/** In this time, each address and reason is logged once, and only so many of them. */
-const REFUSALS_MS = 1000;
-const REFUSALS_MAX = 20;
+/** The window for rate-limiting the log of refusals. Within it, each address and reason is logged once, up to `LOGGED_REFUSALS_MAX`. */
+const REFUSAL_LOG_WINDOW_MS = 1000;
+const LOGGED_REFUSALS_MAX = 20;
 
-/** Runs TLS on accepted connections. */
+/** Terminates TLS on accepted connections. */
 export class TlsTermination {
-  readonly #guard: TlsGuard;
+  readonly #verifier: TlsGuard;
   readonly #logged = new Set<string>();
   #loggedSince = -Infinity;
 
@@ -62,9 +62,9 @@ export class TlsTermination {
     private readonly dependencies: TlsDependencies,
   ) {
     const { clientCertificates, files } = options;
-    this.#guard = new TlsGuard(options, dependencies, {
+    this.#verifier = new TlsGuard(options, dependencies, {
       honorCipherOrder: true,
-      // A client shows its chain only in a full handshake, and must not change it later.
+      // A client presents its chain only in a full handshake, and must not change it later. So renegotiation is off, and with mTLS also session tickets.
       secureOptions:
         constants.SSL_OP_NO_RENEGOTIATION | (clientCertificates ? constants.SSL_OP_NO_TICKET : 0),
       sessionIdContext: "quorate",
@@ -74,7 +74,7 @@ export class TlsTermination {
 
   /** Looks for replaced files at once, which otherwise happens twice a second. */
   checkFiles(): Promise<void> {
-    return this.#guard.checkFiles();
+    return this.#verifier.checkFiles();
   }
 
   /** Starts a handshake. The connection belongs to this object afterwards. */
@@ -83,7 +83,7 @@ export class TlsTermination {
     const address = addressOf(connection);
     const socket = new TLSSocket(connection, {
       isServer: true,
-      secureContext: this.#guard.context(),
+      secureContext: this.#verifier.context(),
       requestCert: clientCertificates,
       rejectUnauthorized: clientCertificates,
       ALPNProtocols: [...protocols],
@@ -99,25 +99,25 @@ export class TlsTermination {
       refuse(reason);
       socket.destroy();
     };
-    const left = (): void => close("it closed the connection during the handshake");
+    const onDisconnect = (): void => close("it closed the connection during the handshake");
     let deadline = startTimer(handshakeMs, () => close("its handshake took too long"));
-    socket.once("end", left).once("close", () => {
+    socket.once("end", onDisconnect).once("close", () => {
       deadline.cancel();
-      left();
+      onDisconnect();
     });
     socket.on("error", (error: Error & { readonly reason?: string }) => {
       refuse(error.reason ?? error.message);
       if (socket.destroyed) return;
-      // Closed at once, the connection would often lose the alert that tells the client why.
+      // The close is delayed, or the client would often miss the alert that tells it why.
       deadline.cancel();
       deadline = startTimer(ALERT_MS, () => socket.destroy());
     });
     const open = (): void => {
-      // The list of revoked certificates may have changed during a lookup.
+      // The connection may have been closed during the DNS lookup, because its certificate was revoked meanwhile.
       if (isDecided || socket.destroyed) return;
       isDecided = true;
       deadline.cancel();
-      socket.off("end", left);
+      socket.off("end", onDisconnect);
       socket.authorized = clientCertificates;
       socket.secureConnecting = false;
       this.dependencies.opened(socket);
@@ -125,30 +125,30 @@ export class TlsTermination {
     socket.once("secure", () => {
       if (isDecided) return;
       if (!clientCertificates) return open();
-      const { reason, certificate } = this.#judge(socket);
+      const { reason, certificate } = this.#verify(socket);
       if (reason !== undefined) return close(reason);
       const { remoteAddress } = address;
       // A connection over a unix socket has no address.
       if (this.options.checksAddress !== true || remoteAddress === undefined) return open();
-      void isForAddress(certificate, remoteAddress).then((fits) =>
-        fits ? open() : close(wrongAddressText(certificate)),
+      void isForAddress(certificate, remoteAddress).then((matches) =>
+        matches ? open() : close(wrongAddressText(certificate)),
       );
     });
   }
 
-  #judge(socket: ServerSocket): TlsVerdict {
+  #verify(socket: ServerSocket): TlsVerdict {
     const error = socket.ssl.verifyError();
-    return this.#guard.judge(socket, { role: "client", chainError: error ? String(error.code) : undefined });
+    return this.#verifier.judge(socket, { role: "client", chainError: error ? String(error.code) : undefined });
   }
 
   #logRefusal(address: RemoteAddress, reason: string): void {
     const now = this.dependencies.now();
-    if (now - this.#loggedSince >= REFUSALS_MS) {
+    if (now - this.#loggedSince >= REFUSAL_LOG_WINDOW_MS) {
       this.#loggedSince = now;
       this.#logged.clear();
     }
     const refusal = `${address.remoteAddress} ${reason}`;
-    if (this.#logged.has(refusal) || this.#logged.size >= REFUSALS_MAX) return;
+    if (this.#logged.has(refusal) || this.#logged.size >= LOGGED_REFUSALS_MAX) return;
     this.#logged.add(refusal);
     this.dependencies.logger?.warn("rejected connection", { ...address, reason });
   }

@@ -8,22 +8,22 @@ import { TlsTermination } from "./tls-termination";
 const VERSIONS = { minVersion: "TLSv1.2", maxVersion: "TLSv1.3" } as const;
 
 /**
- * Shows a certificate to a listener or a dialer, in a real handshake in memory. Host names are not compared.
+ * Tests a certificate against a listener or a dialer, by a real handshake in memory. Host names are not compared.
  *
- * @param role What the owner of the certificate is.
- * @param judge The CAs, revoked certificates and allowed names of the other side.
- * @returns Why the other side refuses it.
+ * @param role The role of the certificate's owner.
+ * @param verifier The CAs, revoked certificates and allowed names of the other side.
+ * @returns Why the other side refuses the certificate, or `undefined` if it accepts it.
  * @throws {TlsFilesError}
  */
 export async function trialHandshake(
   { cert, key, flags }: TlsFiles,
   role: TlsRole,
-  judge: Pick<TlsGuardOptions, "files" | "allowedNames">,
+  verifier: Pick<TlsGuardOptions, "files" | "allowedNames">,
 ): Promise<string | undefined> {
   const owner = { files: { cert, key, flags } };
-  const other = { ...judge, files: { ...judge.files, ...owner.files } };
+  const other = { ...verifier, files: { ...verifier.files, ...owner.files } };
   const isClient = role === "client";
-  const [near, far] = duplexPair();
+  const [clientEnd, serverEnd] = duplexPair();
   const now = (): number => 0;
   try {
     return await new Promise((resolve) => {
@@ -33,13 +33,13 @@ export async function trialHandshake(
       new TlsTermination(
         { ...(isClient ? other : owner), ...VERSIONS, clientCertificates: isClient },
         { now, logger: { info: () => undefined, warn }, opened: () => isClient && resolve(undefined) },
-      ).take(far);
+      ).take(serverEnd);
       new TlsDialer(isClient ? { ...owner, expects: "anybody" } : { ...other, expects: "any-host" }, {})
-        .connect({ socket: near }, () => !isClient && resolve(undefined))
+        .connect({ socket: clientEnd }, () => !isClient && resolve(undefined))
         .on("error", (error: Error) => resolve(error.message));
     });
   } finally {
-    near.destroy();
-    far.destroy();
+    clientEnd.destroy();
+    serverEnd.destroy();
   }
 }

@@ -1,4 +1,4 @@
-/** Returns a value in DER. Its content has less than 65,536 bytes. */
+/** Encodes a DER value. Its content must have fewer than 65,536 bytes. */
 export function derValue(tag: number, ...parts: readonly Uint8Array[]): Buffer {
   const content = Buffer.concat(parts);
   return Buffer.concat([Buffer.from([tag, 0x82, content.length >> 8, content.length & 0xff]), content]);
@@ -9,7 +9,7 @@ export function derTime(text: string): Buffer {
   return derValue(text.length === 13 ? 0x17 : 0x18, Buffer.from(text, "latin1"));
 }
 
-/** Returns a list of revoked certificates in DER, with a signature that isn't one. */
+/** Returns a CRL in DER, with a dummy signature. */
 export function sampleRevocations(serials: readonly string[], nextUpdate?: string): Buffer {
   const issuedAt = derTime("200101000000Z");
   const entries = serials.map((serial) =>

@@ -16,15 +16,15 @@ export class TokenSettingsError extends Error {
   override readonly name = "TokenSettingsError";
 }
 
-/** A key file may come later, from a mount or an agent that fetches secrets. */
+/** A key file can't be read. That may be transient: a mount or a secrets agent may deliver it later. */
 export class UnreadableKeyError extends TokenSettingsError {}
 
-/** Where the keys are and what to do with them, as in etcd. */
+/** The parsed JWT settings of `--auth-token`, which has etcd's syntax. */
 export interface JwtSettings {
   readonly paths: readonly string[];
   readonly algorithm: Algorithm;
   readonly ttlMs: number;
-  /** `undefined`: tokens are only checked. */
+  /** The key that signs new tokens. `undefined` if this process only verifies tokens. */
   readonly signingKey: Buffer | undefined;
   readonly checkingKey: Buffer | string;
 }
@@ -34,11 +34,11 @@ const ALGORITHMS: readonly string[] = [
   "EdDSA",
 ];
 const FIELDS: readonly string[] = ["sign-method", "priv-key", "pub-key", "ttl"];
-const TTL_UNLESS_SET = "5m";
-/** Tokens that are remembered until they end. To check a signature takes longer than a whole request. */
-const VERIFIED_MAX = 10_000;
-/** The lifetime of the token with which the two keys are tried. */
-const PROBE_MS = 60_000;
+const DEFAULT_TTL = "5m";
+/** How many verified tokens are cached until they expire. Verifying a signature takes longer than a whole request. */
+const VERIFIED_CACHE_SIZE = 10_000;
+/** The lifetime of the test token that checks whether the two keys match. */
+const TEST_TOKEN_TTL_MS = 60_000;
 const KEY_HASH_CHARACTERS = 16;
 
 /**
@@ -46,9 +46,9 @@ const KEY_HASH_CHARACTERS = 16;
  *
  * @throws {TokenSettingsError}
  */
-export function jwtSettingsOf(given: string, read?: (path: string) => Buffer): JwtSettings {
+export function jwtSettingsOf(setting: string, read?: (path: string) => Buffer): JwtSettings {
   const fields = new Map(
-    given
+    setting
       .split(",")
       .slice(1)
       .map((field): [string, string] => {
@@ -61,50 +61,49 @@ export function jwtSettingsOf(given: string, read?: (path: string) => Buffer): J
   const algorithm = fields.get("sign-method") ?? "";
   if (!ALGORITHMS.includes(algorithm))
     throw new TokenSettingsError(`--auth-token: sign-method must be one of ${ALGORITHMS.join(", ")}`);
-  const ttl = fields.get("ttl") ?? TTL_UNLESS_SET;
+  const ttl = fields.get("ttl") ?? DEFAULT_TTL;
   const ttlMs = parseDurationMs(ttl);
   if (ttlMs === undefined || ttlMs <= 0)
     throw new TokenSettingsError(`--auth-token: ttl "${ttl}" is not a time such as 5m`);
-  const [privateKey, publicKey] = ["priv-key", "pub-key"].map((name) => fileOf(name, fields.get(name), read));
+  const [privateKey, publicKey] = ["priv-key", "pub-key"].map((name) => readKeyFile(name, fields.get(name), read));
   const paths = ["priv-key", "pub-key"].flatMap((name) => fields.get(name) ?? []);
-  const isShared = algorithm.startsWith("HS");
-  const signingKey = privateKey ?? (isShared ? publicKey : undefined);
-  const checkingKey = isShared ? signingKey : (publicKey ?? publicPartOf(privateKey));
-  if (checkingKey === undefined) throw new TokenSettingsError("--auth-token: jwt needs priv-key or pub-key");
-  return { paths, algorithm: algorithm as Algorithm, ttlMs, signingKey, checkingKey };
+  const isSymmetric = algorithm.startsWith("HS");
+  const signingKey = privateKey ?? (isSymmetric ? publicKey : undefined);
+  const verificationKey = isSymmetric ? signingKey : (publicKey ?? derivePublicKey(privateKey));
+  if (verificationKey === undefined) throw new TokenSettingsError("--auth-token: jwt needs priv-key or pub-key");
+  return { paths, algorithm: algorithm as Algorithm, ttlMs, signingKey, checkingKey: verificationKey };
 }
 
 /**
- * JSON Web Tokens. As in etcd, they end with each change of users and roles.
+ * Issues and verifies JSON Web Tokens. As in etcd, each change of users or roles invalidates them.
  *
- * Copies of a cluster often get the same key files, so the claim `cluster` names the issuer. A token without it holds, too: programs
- * that sign their own tokens don't write it.
+ * Copies of a cluster often get the same key files, so the claim `cluster` names the issuer. A token without that claim is accepted too, because programs that sign their own tokens don't write it.
  */
 export class JwtTokens implements TokenProvider {
   readonly #sign: ((claims: object) => string) | undefined;
-  readonly #check: (token: string) => unknown;
+  readonly #verify: (token: string) => unknown;
   #keyHash = { tokenKey: "", hash: "" };
 
   /** @throws {TokenSettingsError} A key doesn't belong to the method, or to the other key. */
   constructor(
-    { algorithm, ttlMs, signingKey, checkingKey }: JwtSettings,
+    { algorithm, ttlMs, signingKey, checkingKey: verificationKey }: JwtSettings,
     private readonly dependencies: Pick<TokenDependencies, "cluster"> = {},
   ) {
-    let probe: string | undefined;
+    let testToken: string | undefined;
     try {
-      probe = signingKey && createSigner({ key: signingKey, algorithm, expiresIn: PROBE_MS })({});
+      testToken = signingKey && createSigner({ key: signingKey, algorithm, expiresIn: TEST_TOKEN_TTL_MS })({});
       this.#sign =
         signingKey && createSigner({ key: signingKey, algorithm, expiresIn: ttlMs, noTimestamp: false });
-      this.#check = createVerifier({
-        key: checkingKey,
+      this.#verify = createVerifier({
+        key: verificationKey,
         algorithms: [algorithm],
         requiredClaims: ["exp"],
-        cache: VERIFIED_MAX,
+        cache: VERIFIED_CACHE_SIZE,
       });
     } catch (error) {
       throw new TokenSettingsError(`--auth-token: the key is none for ${algorithm}: ${messageOf(error)}`);
     }
-    if (probe !== undefined && this.#claimsOf(probe) === undefined)
+    if (testToken !== undefined && this.#verifiedClaims(testToken) === undefined)
       throw new TokenSettingsError(
         "--auth-token: pub-key doesn't belong to priv-key, so nobody could log in. Give its public key, or leave pub-key out",
       );
@@ -113,27 +112,27 @@ export class JwtTokens implements TokenProvider {
   issue(state: AuthState, { name }: Pick<User, "name">): IssuedToken {
     if (this.#sign === undefined) return "check-only-key";
     return {
-      token: this.#sign({ username: name, revision: state.revision, cluster: this.#clusterOf(state) }),
+      token: this.#sign({ username: name, revision: state.revision, cluster: this.#clusterClaim(state) }),
     };
   }
 
   callerOf(state: AuthState, token: string): Caller | undefined {
-    const { username, revision, cluster } = this.#claimsOf(token) ?? {};
+    const { username, revision, cluster } = this.#verifiedClaims(token) ?? {};
     if (typeof username !== "string" || typeof revision !== "number") return undefined;
-    if (cluster !== undefined && cluster !== this.#clusterOf(state)) return undefined;
+    if (cluster !== undefined && cluster !== this.#clusterClaim(state)) return undefined;
     return { user: username, revision, since: undefined };
   }
 
-  #claimsOf(token: string): Readonly<Record<string, unknown>> | undefined {
+  #verifiedClaims(token: string): Readonly<Record<string, unknown>> | undefined {
     try {
-      return this.#check(token) as Record<string, unknown>;
+      return this.#verify(token) as Record<string, unknown>;
     } catch {
       return undefined;
     }
   }
 
-  /** Clusters that began with the same flags have the same id. A hash of the cluster's own key tells them apart. */
-  #clusterOf({ tokenKey }: AuthState): string {
+  /** Returns the value of the claim `cluster`. Clusters that began with the same flags have the same id, so a hash of the cluster's token key tells them apart. */
+  #clusterClaim({ tokenKey }: AuthState): string {
     if (this.#keyHash.tokenKey !== tokenKey) {
       const hash = createHash("sha256").update(tokenKey).digest("hex").slice(0, KEY_HASH_CHARACTERS);
       this.#keyHash = { tokenKey, hash };
@@ -142,7 +141,7 @@ export class JwtTokens implements TokenProvider {
   }
 }
 
-function fileOf(
+function readKeyFile(
   field: string,
   path: string | undefined,
   read?: (path: string) => Buffer,
@@ -156,7 +155,7 @@ function fileOf(
   }
 }
 
-function publicPartOf(privateKey: Buffer | undefined): string | undefined {
+function derivePublicKey(privateKey: Buffer | undefined): string | undefined {
   if (privateKey === undefined) return undefined;
   try {
     return createPublicKey(privateKey).export({ type: "spki", format: "pem" }).toString();

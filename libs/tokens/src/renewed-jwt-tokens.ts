@@ -4,21 +4,24 @@ import type { Subscription } from "@quorate/transport";
 import { JwtTokens, jwtSettingsOf, TokenSettingsError, type JwtSettings } from "./jwt-tokens";
 import type { IssuedToken, TokenDependencies, TokenProvider } from "./token-provider";
 
-/** A file that was cut off must not leave a secret that can be guessed. */
+/** The minimum length of a rotated secret, so that a truncated file doesn't leave one that can be guessed. */
 const SECRET_BYTES_MIN = 16;
 
-/** JSON Web Tokens whose key files may be replaced. The tokens of the old key end then, because that key may have been stolen. */
+/** JSON Web Tokens whose key files may be rotated. A rotation invalidates the tokens of the old key, because that key may have been stolen. */
 export class RenewedJwtTokens implements TokenProvider {
-  readonly #first: JwtSettings;
+  readonly #initialSettings: JwtSettings;
   #tokens: JwtTokens;
 
-  /** @param setting The value of `--auth-token`. @throws {TokenSettingsError} */
+  /**
+   * @param setting The value of `--auth-token`.
+   * @throws {TokenSettingsError}
+   */
   constructor(
     private readonly setting: string,
     private readonly dependencies: TokenDependencies,
   ) {
-    this.#first = jwtSettingsOf(setting);
-    this.#tokens = new JwtTokens(this.#first, dependencies);
+    this.#initialSettings = jwtSettingsOf(setting);
+    this.#tokens = new JwtTokens(this.#initialSettings, dependencies);
   }
 
   issue(state: AuthState, user: Pick<User, "name">): IssuedToken {
@@ -32,18 +35,18 @@ export class RenewedJwtTokens implements TokenProvider {
   start(): Subscription & Pick<SecretFiles, "check"> {
     const { logger, cluster } = this.dependencies;
     const files = new SecretFiles(
-      this.#first.paths,
-      (contents) => this.#take(contents),
+      this.#initialSettings.paths,
+      (contents) => this.#applyKeys(contents),
       logger,
       cluster?.clock,
     );
     return { check: () => files.check(), unsubscribe: () => files[Symbol.dispose]() };
   }
 
-  #take(contents: readonly Buffer[]): void {
-    const { paths, checkingKey } = this.#first;
+  #applyKeys(contents: readonly Buffer[]): void {
+    const { paths, checkingKey: verificationKey } = this.#initialSettings;
     const settings = jwtSettingsOf(this.setting, (path) => contents[paths.indexOf(path)]!);
-    if (settings.checkingKey.length < Math.min(SECRET_BYTES_MIN, checkingKey.length))
+    if (settings.checkingKey.length < Math.min(SECRET_BYTES_MIN, verificationKey.length))
       throw new TokenSettingsError(`--auth-token: the new key has less than ${SECRET_BYTES_MIN} bytes`);
     this.#tokens = new JwtTokens(settings, this.dependencies);
   }

@@ -7,7 +7,7 @@ import type { Subjects } from "@quorate/wire";
 
 /** The cluster whose tokens a process checks. */
 export interface TokenCluster {
-  /** 0 until a member has told it. */
+  /** Returns the cluster id, or 0 until a member has reported it. */
   readonly id: () => bigint;
   readonly transport: Transport;
   readonly subjects: Subjects;
@@ -17,39 +17,46 @@ export interface TokenCluster {
 export interface TokenDependencies {
   /** Wall-clock time in milliseconds, because a token may come back to another gateway. */
   readonly now: () => number;
-  /** Missing in tests of a single process. */
+  /** The connection to the cluster's other processes. Missing in tests of a single process. */
   readonly cluster?: TokenCluster;
   readonly logger?: Pick<Logger, "warn"> | undefined;
 }
 
-/** Returns the cluster's id as its tokens have it. */
+/** Returns the cluster id in the form that tokens contain. */
 export function clusterInTokens({ cluster }: Pick<TokenDependencies, "cluster">): string {
   return hexId(cluster?.id() ?? 0n);
 }
 
-/** A new token, or why there can't be one: this process has only the key that checks. */
+/** A new token, or "check-only-key" if this process has only the key that verifies tokens, and can't issue any. */
 export type IssuedToken = { readonly token: string } | "check-only-key";
 
 /** Issues and checks the tokens of logged-in users. */
 export interface TokenProvider {
-  /** @param options.isSession The token ends once no gateway or fan-out remembers a use of it, as after a restart of all. Any other
-   * token then stays valid for its TTL from the time of its issue. */
+  /**
+   * Issues a token for a user.
+   *
+   * @param options.isSession A session token expires once no gateway or fan-out remembers a use of it, as after all of them have restarted. Any other token then stays valid for its TTL from the time of its issue.
+   */
   issue(
     state: AuthState,
     user: Pick<User, "name" | "since">,
     options?: { readonly isSession: boolean },
   ): IssuedToken;
-  /** Ends a token at all gateways and fan-outs, if its kind allows that. @returns False if it is none of this cluster's. */
+  /**
+   * Revokes a token at all gateways and fan-outs. Not every kind of token supports that.
+   *
+   * @returns False if the token is not from this cluster.
+   */
   end?(state: AuthState, token: string): boolean;
-  /** Returns who the token belongs to; `undefined` if it is false or has ended. */
+  /** Returns the token's user, or `undefined` if the token is invalid, has expired or was revoked. */
   callerOf(state: AuthState, token: string): Caller | undefined;
-  /** Begins the work in the background: exchanging the uses of simple tokens with other services, or following key files. */
+  /** Starts the background work: exchanging the uses of simple tokens with other services, or watching key files. */
   start?(): Subscription;
 }
 
 const TOKEN_KEY_BYTES = 32;
 
-/** Returns a new key for the tokens of a cluster, in hexadecimal. */
+/** Generates a random key for signing the tokens of a cluster, in hexadecimal. */
 export function drawTokenKey(): string {
   return randomBytes(TOKEN_KEY_BYTES).toString("hex");
 }
@@ -60,22 +67,22 @@ export function tokenOf(authorization: string | undefined): string | undefined {
   return token === "" ? undefined : token;
 }
 
-const NOBODY: Caller = { user: "", revision: undefined, since: undefined };
+const ANONYMOUS: Caller = { user: "", revision: undefined, since: undefined };
 
 /**
  * Returns who sent a request while authentication is on, or why the token is refused.
  *
- * @param certifiedName The common name in the caller's certificate: the user who calls without a token.
+ * @param commonName The common name in the client certificate. It names the user if there is no token.
  */
 export function callerOfToken(
   { access, tokens }: { readonly access: AccessControl; readonly tokens: TokenProvider },
   token: string | undefined,
-  certifiedName?: string,
+  commonName?: string,
 ): Caller | AccessErrorCode {
-  if (token === undefined) return certifiedName === undefined ? NOBODY : { ...NOBODY, user: certifiedName };
+  if (token === undefined) return commonName === undefined ? ANONYMOUS : { ...ANONYMOUS, user: commonName };
   const caller = tokens.callerOf(access.state, token);
   if (caller === undefined) return "invalid-auth-token";
   const code = access.refusalOfUser(caller)?.code;
-  // As in etcd, the tokens of a deleted user are false.
+  // As in etcd, the tokens of a deleted user are invalid.
   return code === "user-not-found" ? "invalid-auth-token" : (code ?? caller);
 }

@@ -6,7 +6,7 @@ import type { TokenDependencies, TokenProvider } from "./token-provider";
 
 const TTL_SECONDS_MAX = 2_000_000;
 
-/** The settings of services that check tokens. All gateways and fan-outs of a cluster need the same. */
+/** The settings of services that verify tokens. All gateways and fan-outs of a cluster need the same values. */
 export const TOKEN_SETTINGS = {
   authToken: {
     schema: matching(/simple|jwt,.+/, "simple, or jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m"),
@@ -23,7 +23,11 @@ export const TOKEN_SETTINGS = {
   },
 } as const;
 
-/** @returns One sentence for a setting that can't be used. */
+/**
+ * Returns a problem for each token setting that can't be used.
+ *
+ * @returns One sentence for a setting that can't be used.
+ */
 export function checkTokenSettings({ authToken }: { readonly authToken: string }): BrokenRule[] {
   if (authToken === "simple") return [];
   try {

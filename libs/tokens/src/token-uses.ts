@@ -5,26 +5,23 @@ import type { TokenCluster, TokenDependencies } from "./token-provider";
 
 const { TokenUses: Message } = quorate.internal.v1;
 
-/** Tokens that are remembered. The least recently used are forgotten first, and then count from their issue. */
+/** How many tokens' last uses are remembered. The least recently used are forgotten first, and their TTL then counts from their issue. */
 const TOKENS_MAX = 100_000;
-/** Ended tokens that are remembered. An older one has usually expired by then, and a session's token is invalid without a use. */
-const ENDED_MAX = 10_000;
-/** Uses within this time share a message. */
-const COLLECT_MS = 20;
+/** How many revoked tokens are remembered. An older one has usually expired by then, and a session token is invalid without a remembered use. */
+const REVOKED_MAX = 10_000;
+/** Uses within this time are batched into one message. */
+const BATCH_MS = 20;
 const MESSAGE_USES_MAX = 2000;
 
-/**
- * When each simple token was last used, at any gateway or fan-out of the cluster, and which ones have ended. A lost use only makes a token end
- * earlier. A lost end is told again as soon as somebody reports a use of that token.
- */
+/** Tracks when each simple token was last used at any gateway or fan-out of the cluster, and which ones are revoked. The processes gossip about both. A lost message about a use only makes a token expire earlier. A lost revocation is sent again as soon as a process reports a use of that token. */
 export class TokenUses {
-  /** By the id of the token. The least recently used comes first. */
+  /** The time of the last use, by token id. The least recently used token comes first. */
   readonly #usedAt = new Map<string, number>();
-  /** The oldest comes first. */
-  readonly #ended = new Set<string>();
-  /** The tokens whose last use or end the others don't know yet. */
-  readonly #untold = new Set<string>();
-  /** Set while uses are shared. */
+  /** The ids of the revoked tokens, the oldest first. */
+  readonly #revoked = new Set<string>();
+  /** The tokens whose last use or revocation has not been published yet. */
+  readonly #unpublished = new Set<string>();
+  /** The cluster to which uses are published. Set only while gossip runs. */
   #cluster: TokenCluster | undefined;
   #timer: Timer | undefined;
 
@@ -37,45 +34,47 @@ export class TokenUses {
     return this.#usedAt.get(id);
   }
 
-  /** Notes a use at this process. */
+  /** Records a use of a token at this process. */
   note(id: string, now: number): void {
     this.#remember(id, now);
-    this.#tellSoon([id]);
+    this.#publishSoon([id]);
   }
 
-  /** Notes a new token, and tells the others before its owner can show it to them. */
+  /** Records a new token, and publishes it at once, before its owner can present it to other processes. */
   noteIssue(id: string, now: number): void {
     this.note(id, now);
-    this.#tellNow();
+    this.#publishNow();
   }
 
   hasEnded(id: string): boolean {
-    return this.#ended.has(id);
+    return this.#revoked.has(id);
   }
 
-  /** Ends a token, and tells the others before its owner hears of it. */
+  /** Revokes a token, and publishes that at once, before its owner gets the response. */
   end(id: string): void {
-    this.#rememberEnd(id);
-    this.#tellSoon([id]);
-    this.#tellNow();
+    this.#rememberRevocation(id);
+    this.#publishSoon([id]);
+    this.#publishNow();
   }
 
+  /** Starts to exchange uses and revocations with the cluster's other gateways and fan-outs. */
   share(): Subscription {
-    const cluster = (this.#cluster = this.dependencies.cluster);
+    const { cluster } = this.dependencies;
+    this.#cluster = cluster;
     if (cluster === undefined) return { unsubscribe: () => undefined };
     const { transport, subjects } = cluster;
-    const ask = (): void =>
+    const requestAll = (): void =>
       void transport.publish(subjects.tokenUses, Message.encode({ wantsAll: true }).finish());
     const subscriptions = [
-      transport.subscribe(subjects.tokenUses, ({ payload }) => this.#heard(payload)),
+      transport.subscribe(subjects.tokenUses, ({ payload }) => this.#receive(payload)),
       transport.onStatus((status) => {
         if (status !== "connected") return;
-        // Both sides have missed what happened without a connection.
-        ask();
-        this.#tellAll();
+        // After a reconnect, both sides have missed messages.
+        requestAll();
+        this.#publishAll();
       }),
     ];
-    ask();
+    requestAll();
     return {
       unsubscribe: () => {
         this.#cluster = undefined;
@@ -85,17 +84,17 @@ export class TokenUses {
     };
   }
 
-  #heard(payload: Uint8Array): void {
+  #receive(payload: Uint8Array): void {
     try {
       const { uses, ended, wantsAll } = decodeMessage("TokenUses", Message, payload);
       const now = this.dependencies.now();
-      for (const id of ended) this.#rememberEnd(id);
+      for (const id of ended) this.#rememberRevocation(id);
       for (const use of uses) {
         const id = use.id ?? "";
-        if (this.#ended.has(id)) this.#tellSoon([id]);
+        if (this.#revoked.has(id)) this.#publishSoon([id]);
         else this.#remember(id, now - (use.ageMs ?? 0));
       }
-      if (wantsAll) this.#tellAll();
+      if (wantsAll) this.#publishAll();
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
     }
@@ -108,43 +107,43 @@ export class TokenUses {
     if (this.#usedAt.size > TOKENS_MAX) this.#usedAt.delete(this.#usedAt.keys().next().value!);
   }
 
-  #rememberEnd(id: string): void {
+  #rememberRevocation(id: string): void {
     this.#usedAt.delete(id);
-    this.#ended.add(id);
-    if (this.#ended.size > ENDED_MAX) this.#ended.delete(this.#ended.values().next().value!);
+    this.#revoked.add(id);
+    if (this.#revoked.size > REVOKED_MAX) this.#revoked.delete(this.#revoked.values().next().value!);
   }
 
-  #tellAll(): void {
-    this.#tellSoon(this.#usedAt.keys());
-    this.#tellSoon(this.#ended);
+  #publishAll(): void {
+    this.#publishSoon(this.#usedAt.keys());
+    this.#publishSoon(this.#revoked);
   }
 
-  #tellNow(): void {
+  #publishNow(): void {
     this.#timer?.cancel();
-    if (this.#cluster !== undefined) this.#tell(this.#cluster);
+    if (this.#cluster !== undefined) this.#publish(this.#cluster);
   }
 
-  #tellSoon(ids: Iterable<string>): void {
+  #publishSoon(ids: Iterable<string>): void {
     const cluster = this.#cluster;
     if (cluster === undefined) return;
-    for (const id of ids) this.#untold.add(id);
-    if (this.#untold.size > 0) this.#timer ??= cluster.clock.setTimer(COLLECT_MS, () => this.#tell(cluster));
+    for (const id of ids) this.#unpublished.add(id);
+    if (this.#unpublished.size > 0) this.#timer ??= cluster.clock.setTimer(BATCH_MS, () => this.#publish(cluster));
   }
 
-  /** Sends ages, because the clocks of the machines may differ. */
-  #tell({ transport, subjects }: TokenCluster): void {
+  /** Publishes the pending uses and revocations. It sends ages and not times, because the clocks of the machines may differ. */
+  #publish({ transport, subjects }: TokenCluster): void {
     const now = this.dependencies.now();
-    const ended = [...this.#untold.intersection(this.#ended)];
-    const all = Array.from(this.#untold.difference(this.#ended), (id) => ({
+    const ended = [...this.#unpublished.intersection(this.#revoked)];
+    const uses = Array.from(this.#unpublished.difference(this.#revoked), (id) => ({
       id,
       ageMs: Math.max(0, now - (this.#usedAt.get(id) ?? 0)),
     }));
-    const live = all.filter(({ ageMs }) => ageMs <= this.options.ttlMs);
-    this.#untold.clear();
+    const unexpiredUses = uses.filter(({ ageMs }) => ageMs <= this.options.ttlMs);
+    this.#unpublished.clear();
     this.#timer = undefined;
-    for (let at = 0; at < Math.max(live.length, ended.length); at += MESSAGE_USES_MAX) {
-      const to = at + MESSAGE_USES_MAX;
-      const message = { uses: live.slice(at, to), ended: ended.slice(at, to) };
+    for (let start = 0; start < Math.max(unexpiredUses.length, ended.length); start += MESSAGE_USES_MAX) {
+      const end = start + MESSAGE_USES_MAX;
+      const message = { uses: unexpiredUses.slice(start, end), ended: ended.slice(start, end) };
       transport.publish(subjects.tokenUses, Message.encode(message).finish());
     }
   }

@@ -16,47 +16,47 @@ export interface WatcherQuotasDependencies {
   readonly limits?: () => ReadonlyMap<string, number>;
 }
 
-interface Claim {
+/** A request of this process to open `count` watchers for a user. */
+interface Reservation {
   readonly user: string;
   readonly count: number;
   /** Gets the refusal, if there is one. */
   readonly done: (refusal: QuotaRefusal | undefined) => void;
 }
 
+/** One exchange with the other processes, which decides a batch of reservations. */
 interface Round {
   readonly number: number;
-  readonly claims: Set<Claim>;
+  readonly claims: Set<Reservation>;
   /** The processes whose response is missing. */
   readonly awaited: Set<string>;
   readonly toldLimits: Map<string, number>;
   readonly timer: Timer;
 }
 
+/** The last watcher counts of another gateway or fan-out. */
 interface Peer {
   readonly heardAt: number;
   readonly hasLimits: boolean;
   readonly counts: ReadonlyMap<string, { readonly held: number; readonly claimed: number }>;
 }
 
-const REPEAT_MS = 1000;
-/** A process that is silent for longer counts as gone, so that its clients can watch elsewhere. */
-const SILENCE_MS = 5000;
-/** Of a process that takes longer, the last counts are used. */
-const ANSWER_MS = 500;
+const HEARTBEAT_MS = 1000;
+/** A process that has sent nothing for this long counts as down, so that its clients can watch elsewhere. */
+const PEER_TIMEOUT_MS = 5000;
+/** How long a round waits for responses. For a slower process, its last known counts are used. */
+const RESPONSE_TIMEOUT_MS = 500;
 
-/**
- * Limits the watchers of a user over all gateways and fan-outs. Before a process opens watchers, it asks the others how many they hold. If two
- * ask at once, the one with the lower id comes first. Nothing is sent while no user has such a limit.
- */
+/** Enforces each user's watcher quota across all gateways and fan-outs. Before a process opens watchers, it asks the others how many they have open. If two ask at once, the one with the lower id has priority. Nothing is sent while no user has such a quota. */
 export class WatcherQuotas {
   readonly #peers = new Map<string, Peer>();
-  #waiting = new Set<Claim>();
+  #waiting = new Set<Reservation>();
   #round: Round | undefined;
   #rounds = 0;
   #subscription: Subscription | undefined;
   #timer: Timer | undefined;
 
-  /** @param id Random, and new at each start. */
+  /** @param id A random id of this process, new at each start. */
   constructor(
     private readonly id: string,
     private readonly dependencies: WatcherQuotasDependencies,
@@ -66,9 +66,9 @@ export class WatcherQuotas {
     const { transport, subjects } = this.dependencies;
     this.#subscription = transport.subscribe(subjects.tokenUses, ({ payload }) => {
       const counts = tryDecode((bytes) => decodeMessage("TokenUses", Message, bytes), payload)?.watchers;
-      if (counts != null && counts.sender !== this.id) this.#heard(counts);
+      if (counts != null && counts.sender !== this.id) this.#receive(counts);
     });
-    this.#tell({ isNew: true });
+    this.#publish({ isNew: true });
   }
 
   close(): void {
@@ -84,28 +84,28 @@ export class WatcherQuotas {
 
   /** Called by a gateway when it has learned limits. */
   limitsChanged(): void {
-    if (this.#timer === undefined && this.#hasLimits) this.#tell({ isNew: true });
+    if (this.#timer === undefined && this.#hasLimits) this.#publish({ isNew: true });
   }
 
-  /** Returns the watchers of each user in the whole cluster, as last heard. */
+  /** Returns each user's number of watchers in the whole cluster, by the latest reports. */
   used(): Map<string, number> {
-    return this.#sum(false);
+    return this.#totalsByUser(false);
   }
 
   /**
-   * Asks whether the user may open `count` more watchers.
+   * Reserves quota for `count` more watchers of a user.
    *
-   * @param done May be called at once. It must open the watchers before it returns.
-   * @returns A function that ends the wait.
+   * @param done Gets the decision, and may be called synchronously. It must open the watchers before it returns.
+   * @returns A function that cancels the reservation.
    */
-  claim(user: string, count: number, done: Claim["done"]): () => void {
-    const claim = { user, count, done };
+  claim(user: string, count: number, done: Reservation["done"]): () => void {
+    const reservation = { user, count, done };
     if (this.dependencies.limits?.().has(user) === false) done(undefined);
     else {
-      this.#waiting.add(claim);
-      this.#ask();
+      this.#waiting.add(reservation);
+      this.#startRound();
     }
-    return () => void (this.#waiting.delete(claim) || this.#round?.claims.delete(claim));
+    return () => void (this.#waiting.delete(reservation) || this.#round?.claims.delete(reservation));
   }
 
   get #hasLimits(): boolean {
@@ -114,89 +114,94 @@ export class WatcherQuotas {
 
   #livePeers(): ReadonlyMap<string, Peer> {
     const now = this.dependencies.clock.now();
-    for (const [id, { heardAt }] of this.#peers) if (now - heardAt > SILENCE_MS) this.#peers.delete(id);
+    for (const [id, { heardAt: lastSeenAt }] of this.#peers) if (now - lastSeenAt > PEER_TIMEOUT_MS) this.#peers.delete(id);
     return this.#peers;
   }
 
-  #ask(): void {
+  #startRound(): void {
     if (this.#round !== undefined || this.#waiting.size === 0) return;
     const awaited = new Set(this.#livePeers().keys());
-    const timer = this.dependencies.clock.setTimer(ANSWER_MS, () => this.#decide());
+    const timer = this.dependencies.clock.setTimer(RESPONSE_TIMEOUT_MS, () => this.#decide());
     this.#rounds += 1;
     this.#round = { number: this.#rounds, claims: this.#waiting, awaited, toldLimits: new Map(), timer };
     this.#waiting = new Set();
     if (awaited.size === 0) this.#decide();
-    else this.#tell({ asks: this.#rounds });
+    else this.#publish({ asks: this.#rounds });
   }
 
   #decide(): void {
-    const { claims, awaited, toldLimits, timer } = this.#round!;
+    const { claims: reservations, awaited, toldLimits: reportedLimits, timer } = this.#round!;
     timer.cancel();
-    const limits = this.dependencies.limits?.() ?? toldLimits;
-    const totals = this.#sum(true);
-    const held = this.#sum(false);
-    const undecided: Claim[] = [];
-    for (const claim of claims) {
-      const { user, count, done } = claim;
-      const [limit = Infinity, used = 0] = [limits.get(user), totals.get(user)];
+    const limits = this.dependencies.limits?.() ?? reportedLimits;
+    const totals = this.#totalsByUser(true);
+    const openCounts = this.#totalsByUser(false);
+    const undecided: Reservation[] = [];
+    for (const reservation of reservations) {
+      const { user, count, done } = reservation;
+      const limit = limits.get(user) ?? Infinity;
+      const used = totals.get(user) ?? 0;
       const fits = used + count <= limit;
       if (fits) totals.set(user, used + count);
-      // Clients give up a refused watch, and this one may replace a watcher of a process that has just ended.
+      // The decision is deferred if a process with watchers of this user hasn't responded. It may have just exited, and this watcher may replace one of its own. Clients don't retry a refused watch.
       else if ([...awaited].some((id) => this.#peers.get(id)?.counts.has(user) === true)) {
-        undecided.push(claim);
+        undecided.push(reservation);
         continue;
       }
-      // Claims of others beyond the limit will be refused too, so they are no use.
-      const use = Math.min(used, Math.max(limit, held.get(user) ?? 0));
-      done(fits ? undefined : { prefix: EMPTY_BYTES, user, name: "watchers", limit, use });
+      // The reported usage leaves out the reservations of others beyond the limit, because those will be refused too.
+      const reportedUsage = Math.min(used, Math.max(limit, openCounts.get(user) ?? 0));
+      done(fits ? undefined : { prefix: EMPTY_BYTES, user, name: "watchers", limit, use: reportedUsage });
     }
     this.#round = undefined;
-    this.#waiting = new Set([...undecided.filter((claim) => claims.has(claim)), ...this.#waiting]);
-    if (this.#peers.size > 0) this.#tell({});
-    this.#ask();
+    this.#waiting = new Set([...undecided.filter((reservation) => reservations.has(reservation)), ...this.#waiting]);
+    if (this.#peers.size > 0) this.#publish({});
+    this.#startRound();
   }
 
-  #sum(withEarlierClaims: boolean): Map<string, number> {
+  #totalsByUser(withPriorReservations: boolean): Map<string, number> {
     const totals = new Map(this.dependencies.held());
     for (const [id, { counts }] of this.#livePeers())
       for (const [user, { held, claimed }] of counts)
-        totals.set(user, (totals.get(user) ?? 0) + held + (withEarlierClaims && id < this.id ? claimed : 0));
+        totals.set(user, (totals.get(user) ?? 0) + held + (withPriorReservations && id < this.id ? claimed : 0));
     return totals;
   }
 
-  #heard({ sender, hasLimits, isNew, asks, answersTo, answers, users }: Counts): void {
+  #receive({ sender, hasLimits, isNew, asks, answersTo, answers, users }: Counts): void {
     const id = sender ?? "";
-    const told = (users ?? []).map(({ user, held, claimed, limit }) => ({
+    const reportedCounts = (users ?? []).map(({ user, held, claimed, limit }) => ({
       user: user ?? "",
       held: held ?? 0,
       claimed: claimed ?? 0,
       limit: limit ?? 0,
     }));
-    const counts = new Map(told.map((each) => [each.user, each]));
+    const counts = new Map(reportedCounts.map((entry) => [entry.user, entry]));
     this.#peers.set(id, { heardAt: this.dependencies.clock.now(), hasLimits: hasLimits === true, counts });
-    if (asks) this.#tell({ answersTo: id, answers: asks }, [...counts.keys()]);
-    else if ((isNew || this.#timer === undefined) && this.isOn) this.#tell({});
+    if (asks) this.#publish({ answersTo: id, answers: asks }, [...counts.keys()]);
+    else if ((isNew || this.#timer === undefined) && this.isOn) this.#publish({});
     const round = this.#round;
     if (round === undefined || answersTo !== this.id || answers !== round.number) return;
-    for (const { user, limit } of told) if (limit > 0) round.toldLimits.set(user, limit);
+    for (const { user, limit } of reportedCounts) if (limit > 0) round.toldLimits.set(user, limit);
     if (round.awaited.delete(id) && round.awaited.size === 0) this.#decide();
   }
 
-  /** Every message has all counts, so a lost one does no lasting harm. @param asked Users whose limits the receiver needs. */
-  #tell(fields: Counts, asked: readonly string[] = []): void {
+  /**
+   * Publishes this process's counts. Every message has all counts, so a lost one does no lasting harm.
+   *
+   * @param requestedUsers The users whose limits the receiver needs.
+   */
+  #publish(fields: Counts, requestedUsers: readonly string[] = []): void {
     const { transport, subjects, clock } = this.dependencies;
-    const held = this.dependencies.held();
+    const openCounts = this.dependencies.held();
     const limits = this.dependencies.limits?.();
-    const claims = Map.groupBy(this.#round?.claims ?? [], ({ user }) => user);
-    const users = [...new Set([...held.keys(), ...claims.keys(), ...asked])].map((user) => ({
+    const reservations = Map.groupBy(this.#round?.claims ?? [], ({ user }) => user);
+    const users = [...new Set([...openCounts.keys(), ...reservations.keys(), ...requestedUsers])].map((user) => ({
       user,
-      held: held.get(user) ?? 0,
-      claimed: claims.get(user)?.reduce((sum, { count }) => sum + count, 0) ?? 0,
+      held: openCounts.get(user) ?? 0,
+      claimed: reservations.get(user)?.reduce((sum, { count }) => sum + count, 0) ?? 0,
       limit: limits?.get(user) ?? 0,
     }));
     const watchers = { ...fields, sender: this.id, hasLimits: this.#hasLimits, users };
     this.#timer?.cancel();
-    this.#timer = this.isOn ? clock.setTimer(REPEAT_MS, () => this.#tell({})) : undefined;
+    this.#timer = this.isOn ? clock.setTimer(HEARTBEAT_MS, () => this.#publish({})) : undefined;
     transport.publish(subjects.tokenUses, Message.encode({ watchers }).finish());
   }
 }

@@ -34,14 +34,14 @@ const VIEWS: Readonly<Record<string, readonly [title: string, view: View]>> = {
   cluster: ["Cluster", ClusterView],
   timeline: ["Timeline", TimelineView],
   load: ["Load", LoadView],
-  keys: ["Keys", showingValues(KeysView)],
-  watch: ["Watch", showingValues(WatchView)],
-  kubernetes: ["Kubernetes", showingValues(KubernetesView)],
-  locks: ["Locks", showingValues(LocksView)],
-  queues: ["Queues", showingValues(QueuesView)],
+  keys: ["Keys", withValueDecoder(KeysView)],
+  watch: ["Watch", withValueDecoder(WatchView)],
+  kubernetes: ["Kubernetes", withValueDecoder(KubernetesView)],
+  locks: ["Locks", withValueDecoder(LocksView)],
+  queues: ["Queues", withValueDecoder(QueuesView)],
   storage: ["Storage", StorageView],
 };
-/** The title and the icon of a hidden tab still tell the state. */
+/** The overview is polled slowly even in a hidden tab, because the tab's title and icon show the cluster's health. */
 const OVERVIEW = polled(readOverview, { everyMs: 500, hiddenEveryMs: 15_000, needs: "gateway" });
 
 export function App(): VNode {
@@ -52,19 +52,19 @@ export function App(): VNode {
   if (outage === undefined) healthyAt.current = overview.currentAt ?? 0;
   const name = overview.value?.cluster ?? location.host;
   const condition: Condition = needsLogin ? { tone: "unknown", title: "Log in" } : conditionOf(overview);
-  useTab(name, condition);
+  useTabTitle(name, condition);
   return (
     <OutageContext.Provider value={outage && { ...outage, since: healthyAt.current }}>
       {needsLogin && <LoginView />}
-      {/* The views stay during a login, so that an open edit outlasts its token. */}
+      {/** The views stay mounted during a login, so that an unsaved edit survives an expired token. */}
       <div hidden={needsLogin}>
-        <Frame name={name} condition={condition} overview={overview} />
+        <Layout name={name} condition={condition} overview={overview} />
       </div>
     </OutageContext.Provider>
   );
 }
 
-function Frame({
+function Layout({
   name,
   condition,
   overview,
@@ -87,8 +87,8 @@ function Frame({
           </span>
         </h1>
         <nav>
-          {Object.entries(VIEWS).map(([each, [title]]) => (
-            <a href={linkTo({ view: each })} aria-current={each === view && "page"}>
+          {Object.entries(VIEWS).map(([viewName, [title]]) => (
+            <a href={linkTo({ view: viewName })} aria-current={viewName === view && "page"}>
               {title}
             </a>
           ))}
@@ -104,7 +104,7 @@ function Frame({
         </div>
       </header>
       <main class={overview.error && "stale"}>
-        <Verdict {...overview} />
+        <HealthBanner {...overview} />
         {session.isOnlyForHealth && (
           <p>
             You logged in without a leader, so you see only members and timeline. Once there is one,{" "}
@@ -117,8 +117,8 @@ function Frame({
   );
 }
 
-/** Lets a view wait for the script that decodes values. */
-function showingValues(Inner: View): View {
+/** Wraps a view so that it waits for the script that decodes values. */
+function withValueDecoder(Inner: View): View {
   return (props) => (
     <WithDecoder>
       <Inner {...props} />
@@ -126,29 +126,30 @@ function showingValues(Inner: View): View {
   );
 }
 
-function useTab(name: string, { tone, title }: Condition): void {
+/** Shows the cluster's health in the title and the icon of the browser's tab. */
+function useTabTitle(name: string, { tone, title }: Condition): void {
   useEffect(() => {
     document.title = `${title} · ${name} · Quorate`;
     document.querySelector<HTMLLinkElement>("link[rel=icon]")!.href = iconUrl(tone);
   }, [name, tone, title]);
 }
 
-function Verdict({ value, error, currentAt }: Live<Overview>): VNode {
+function HealthBanner({ value, error, currentAt }: Live<Overview>): VNode {
   if (error === undefined) {
     const text = value ? verdictOf(value).text : "Asking the members…";
-    const problems = value ? problemsOf(value).length : 0;
+    const problemCount = value ? problemsOf(value).length : 0;
     return (
       <p role="status" class={`verdict ${conditionOf({ value }).tone}`}>
         {text}{" "}
-        {problems > 0 && (
+        {problemCount > 0 && (
           <a href={linkTo({ view: "cluster" })}>
-            {problems === 1 ? "1 thing needs" : `${problems} things need`} attention.
+            {problemCount === 1 ? "1 thing needs" : `${problemCount} things need`} attention.
           </a>
         )}
       </p>
     );
   }
-  const others = (value?.members ?? []).flatMap(({ name, clientUrls }) =>
+  const otherMemberLinks = (value?.members ?? []).flatMap(({ name, clientUrls }) =>
     clientUrls
       .filter((url) => /^https?:\/\//.test(url) && url !== location.origin)
       .map((url) => <a href={url + location.hash}>Ask {name}</a>),
@@ -161,7 +162,7 @@ function Verdict({ value, error, currentAt }: Live<Overview>): VNode {
           What you see is out of date: it is from <Age time={currentAt!} />.
         </>
       )}{" "}
-      {others}
+      {otherMemberLinks}
     </p>
   );
 }

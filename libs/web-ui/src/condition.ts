@@ -3,7 +3,7 @@ import type { Live, Outage } from "./loading";
 
 export type Tone = "ok" | "warning" | "error" | "unknown";
 
-/** The state of the cluster in two words, for the heading and the browser's tab. */
+/** The cluster's health in a word or two, for the heading and the browser's tab. */
 export interface Condition {
   readonly tone: Tone;
   readonly title: string;
@@ -15,19 +15,18 @@ export function conditionOf({ value, error }: Live<Overview>): Condition {
   const { state } = verdictOf(value);
   const [worst] = problemsOf(value);
   if (state === "error") return { tone: "error", title: "Failing" };
-  return {
-    tone: worst?.state ?? state,
-    title: state === "warning" ? "At risk" : worst ? "Needs attention" : "Healthy",
-  };
+  const tone = worst?.state ?? state;
+  if (state === "warning") return { tone, title: "At risk" };
+  return { tone, title: worst ? "Needs attention" : "Healthy" };
 }
 
-/** Returns what the overview shows to be broken, if anything. */
+/** Returns the outage that the overview shows, if any. */
 export function outageOf({ value, error }: Live<Overview>): Omit<Outage, "since"> | undefined {
   if (error !== undefined) return { lacks: "gateway", error };
   if (value === undefined) return undefined;
   if (!situationOf(value).hasLeader) {
-    const lack = value.isWithoutBroker === true ? "has no broker" : "sees no leader";
-    return { lacks: "leader", error: new Error(`this gateway ${lack}`) };
+    const symptom = value.isWithoutBroker === true ? "has no broker" : "sees no leader";
+    return { lacks: "leader", error: new Error(`this gateway ${symptom}`) };
   }
   return value.watchFault === undefined
     ? undefined

@@ -1,9 +1,7 @@
 /**
- * The one way in which the page gets data. A view names a source, and `useLive` runs it, runs it again after a failure, and says when
- * its value is out of date.
+ * The one way in which the web UI loads data. A view names a source, and `useLive` runs it, restarts it after a failure, and says when its value is stale.
  *
- * A watch that is silent looks like a store without changes, so a source can't always tell that it is behind. The overview, which is
- * polled twice a second, therefore serves as a heartbeat for all other sources: see {@link Outage}.
+ * A stalled watch looks like a store without changes, so a source can't always tell that it is behind. The overview, which is polled twice a second, therefore serves as a heartbeat for all other sources: see {@link Outage}.
  *
  * Query libraries retry and poll too, but none resumes a stream at its last value, which is the larger half of this file's job.
  */
@@ -23,7 +21,7 @@ export interface Live<T> {
   readonly currentAt?: number | undefined;
 }
 
-/** What the overview shows to be broken. Sources that need it count as out of date, and all sources run again when it begins or ends. */
+/** What the overview shows to be unavailable. Sources that need it count as stale, and all sources restart when an outage begins or ends. */
 export interface Outage {
   readonly lacks: Need;
   readonly error: Error;
@@ -40,58 +38,66 @@ const STABLE_MS = 5000;
 
 const reloads = new Observed(0);
 
-/** Runs all sources again at once, such as after a write. */
+/** Restarts all sources at once, such as after a write. */
 export function reloadAll(): void {
   reloads.set(reloads.value + 1);
 }
 
-/** Follows a source while the component is shown. @param inputs All that the source depends on. A change drops the value. */
+/**
+ * Follows a source while the component is mounted.
+ *
+ * @param inputs Everything that the source depends on. A change discards the value.
+ */
 export function useLive<T>(source: Source<T>, inputs: readonly unknown[]): Live<T> {
   const anyOutage = useContext(OutageContext);
   const outage =
     anyOutage && NEEDS.indexOf(anyOutage.lacks) <= NEEDS.indexOf(source.needs) ? anyOutage : undefined;
   const reload = useObserved(reloads);
   const needsLogin = useObserved(session.needsLogin);
-  const held = useMemo<{ live: Live<T> }>(() => ({ live: {} }), inputs);
-  const [, setDrawn] = useState<Live<T>>();
+  const state = useMemo<{ live: Live<T> }>(() => ({ live: {} }), inputs);
+  const [, setRendered] = useState<Live<T>>();
   useEffect(() => {
     const show = (live: Live<T>): void => {
-      const isSame = live.value === held.live.value && live.error === held.live.error;
-      held.live = live;
-      if (!isSame) setDrawn(live);
+      const isSame = live.value === state.live.value && live.error === state.live.error;
+      state.live = live;
+      if (!isSame) setRendered(live);
     };
-    if (outage !== undefined && held.live.error === undefined) {
-      const { value, currentAt = 0 } = held.live;
+    if (outage !== undefined && state.live.error === undefined) {
+      const { value, currentAt = 0 } = state.live;
       show({
         value,
         error: outage.error,
         currentAt: source.needs === "watches" ? Math.max(currentAt, outage.since) : currentAt,
       });
     }
-    // Asking on without a login would fill the audit log with refusals.
+    // Polling without a login would fill the audit log with refusals.
     if (needsLogin) return undefined;
     const abort = new AbortController();
-    void keepRunning(source, held.live, outage === undefined, show, abort.signal);
+    void runWithRetries(source, state.live, outage === undefined, show, abort.signal);
     return () => abort.abort();
-  }, [held, anyOutage?.lacks, reload, needsLogin]);
-  const { live } = held;
+  }, [state, anyOutage?.lacks, reload, needsLogin]);
+  const { live } = state;
   return outage === undefined || isFinal(live.error) ? live : { ...live, error: outage.error };
 }
 
-/** Returns true if asking again can't help. */
+/** Returns true if a retry can't help. */
 export function isFinal(error: Error | undefined): boolean {
   return error instanceof RefusedError && error.isFinal;
 }
 
-/** @param isHealthy No outage concerns the source. So a watch that fails was current until that moment. */
-async function keepRunning<T>(
+/**
+ * Runs a source, and restarts it with backoff after each failure.
+ *
+ * @param isHealthy True if no outage affects the source. A watch that fails was then up to date until that moment.
+ */
+async function runWithRetries<T>(
   source: Source<T>,
-  before: Live<T>,
+  initial: Live<T>,
   isHealthy: boolean,
   show: (live: Live<T>) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  let live = before;
+  let live = initial;
   for (let failures = 1; !signal.aborted; failures += 1) {
     let workedSince = Infinity;
     try {
@@ -119,15 +125,15 @@ async function keepRunning<T>(
 }
 
 export interface Polling {
-  /** Default: the value is loaded once. */
+  /** The polling interval. By default the value is loaded only once. */
   readonly everyMs?: number;
-  /** The pause in a hidden tab. Default: until the tab is shown. */
+  /** The polling interval in a hidden tab. By default polling pauses until the tab is visible. */
   readonly hiddenEveryMs?: number;
-  /** Default: a leader. */
+  /** What the source needs to stay up to date. Default: a leader. */
   readonly needs?: Exclude<Need, "watches">;
 }
 
-/** Returns a source that asks again and again. */
+/** Returns a source that polls `load`. */
 export function polled<T>(
   load: (signal: AbortSignal, last: T | undefined) => Promise<T>,
   { everyMs, hiddenEveryMs = Infinity, needs = "leader" }: Polling,
@@ -147,21 +153,21 @@ export function polled<T>(
 
 /** Waits for `ms`, and in a hidden tab until it is shown again or `hiddenMs` have passed. */
 async function pause(ms: number, hiddenMs: number, signal: AbortSignal): Promise<void> {
-  await until(ms, signal);
-  if (document.hidden) await until(hiddenMs, signal, "visibilitychange");
+  await waitFor(ms, signal);
+  if (document.hidden) await waitFor(hiddenMs, signal, "visibilitychange");
 }
 
-function until(ms: number, signal: AbortSignal, event?: "visibilitychange"): Promise<void> {
+function waitFor(ms: number, signal: AbortSignal, event?: "visibilitychange"): Promise<void> {
   return new Promise((resolve) => {
-    const ended = new AbortController();
+    const cleanup = new AbortController();
     const end = (): void => {
       clearTimeout(timer);
-      ended.abort();
+      cleanup.abort();
       resolve();
     };
     const timer = ms === Infinity ? undefined : window.setTimeout(end, ms);
     if (signal.aborted) return end();
-    signal.addEventListener("abort", end, { signal: ended.signal });
-    if (event !== undefined) document.addEventListener(event, end, { signal: ended.signal });
+    signal.addEventListener("abort", end, { signal: cleanup.signal });
+    if (event !== undefined) document.addEventListener(event, end, { signal: cleanup.signal });
   });
 }

@@ -1,6 +1,6 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 
-/** A value outside of the components, such as the address. Those that read it with {@link useObserved} follow its changes. */
+/** An observable value that lives outside the components, such as the current route. Components that read it with {@link useObservable} render again when it changes. */
 export class Observed<T> {
   readonly #listeners = new Set<() => void>();
   #value: T;
@@ -26,12 +26,12 @@ export class Observed<T> {
   }
 }
 
-export function useObserved<T>(observed: Observed<T>): T {
-  const [, setSeen] = useState(observed.value);
+export function useObserved<T>(observable: Observed<T>): T {
+  const [, setRendered] = useState(observable.value);
   useLayoutEffect(() => {
-    const changed = (): void => setSeen(observed.value);
-    changed();
-    return observed.subscribe(changed);
-  }, [observed]);
-  return observed.value;
+    const onChange = (): void => setRendered(observable.value);
+    onChange();
+    return observable.subscribe(onChange);
+  }, [observable]);
+  return observable.value;
 }

@@ -1,27 +1,26 @@
-// The address is the only store of what a view shows. Two things stay out of it on purpose, so that a link can't turn them on:
-// whether editing is allowed, and whether a Secret's data are shown.
+// The router. The URL's hash is the only store of what a view shows. Two things stay out of it on purpose, so that a link can't turn them on: whether editing is allowed, and whether a Secret's data are shown.
 import { Observed, useObserved } from "./observed";
 import { linkTo, parsePlace, type Place } from "./values/place-text";
 
-const current = new Observed(parsePlace(location.hash));
-addEventListener("hashchange", readAddress);
+const currentRoute = new Observed(parsePlace(location.hash));
+addEventListener("hashchange", syncFromHash);
 
 export function usePlace(): Place {
-  return useObserved(current);
+  return useObserved(currentRoute);
 }
 
-/** Shows another place. The back button returns to the present one. */
-export function goTo(place: Place): void {
-  location.hash = linkTo(place);
-  readAddress();
+/** Navigates to a route. The back button returns to the current one. */
+export function goTo(route: Place): void {
+  location.hash = linkTo(route);
+  syncFromHash();
 }
 
-/** Changes a detail of the present place, such as an open directory. The back button skips such steps. */
-export function adjustTo(place: Place): void {
-  history.replaceState(null, "", linkTo(place));
-  readAddress();
+/** Replaces the current route without a new history entry, for a detail such as an expanded directory. */
+export function adjustTo(route: Place): void {
+  history.replaceState(null, "", linkTo(route));
+  syncFromHash();
 }
 
-function readAddress(): void {
-  current.set(parsePlace(location.hash));
+function syncFromHash(): void {
+  currentRoute.set(parsePlace(location.hash));
 }

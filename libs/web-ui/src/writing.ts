@@ -1,9 +1,9 @@
 import { useRef, useState } from "preact/hooks";
 import { reloadAll } from "./loading";
 
-/** The one way in which the page changes something. `WriteFailure` shows its error. */
+/** The state of a write, and the one way in which the web UI changes anything. `WriteFailure` shows its error. */
 export interface Write {
-  /** Runs `work`, unless earlier work still runs. It is never repeated, because its outcome may be unknown. */
+  /** Runs `work`, unless an earlier write is still running. It is never retried, because its outcome may be unknown. */
   readonly submit: (work: () => Promise<unknown>) => void;
   readonly isRunning: boolean;
   readonly error: Error | undefined;
@@ -12,13 +12,13 @@ export interface Write {
 }
 
 export function useWrite(): Write {
-  // A second click may come before the component is drawn again.
+  // This is a ref, because a second click may come before the component renders again.
   const isRunning = useRef(false);
   const [state, setState] = useState<Pick<Write, "isRunning" | "error">>({
     isRunning: false,
     error: undefined,
   });
-  const end = (error: Error | undefined): void => {
+  const finish = (error: Error | undefined): void => {
     isRunning.current = false;
     setState({ isRunning: false, error });
     reloadAll();
@@ -28,8 +28,8 @@ export function useWrite(): Write {
     isRunning.current = true;
     setState({ isRunning: true, error: undefined });
     work().then(
-      () => end(undefined),
-      (error: unknown) => end(error as Error),
+      () => finish(undefined),
+      (error: unknown) => finish(error as Error),
     );
   };
   return { ...state, submit, dismiss: () => setState({ ...state, error: undefined }) };

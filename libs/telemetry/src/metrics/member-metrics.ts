@@ -8,19 +8,19 @@ import type { MetricRegistry, Sample } from "./metric-registry";
  * @param status Returns `undefined` if it is unknown. Then the metrics are left out.
  */
 export function registerMemberMetrics(registry: MetricRegistry, status: () => NodeStatus | undefined): void {
-  type Read = (status: NodeStatus) => number | readonly Sample[];
+  type ReadMetric = (status: NodeStatus) => number | readonly Sample[];
   const metric =
     (type: "gauge" | "counter") =>
-    (name: string, help: string, read: Read): void =>
+    (name: string, help: string, read: ReadMetric): void =>
       registry.observe(type, name, help, () => {
-        const known = status();
-        return known && read(known);
+        const current = status();
+        return current && read(current);
       });
   const gauge = metric("gauge");
   const counter = metric("counter");
 
-  gauge("quorate_build_info", "Version and commit of the home member.", (known) => {
-    const [version = "", commit = ""] = known.version.split("+");
+  gauge("quorate_build_info", "Version and commit of the home member.", (nodeStatus) => {
+    const [version = "", commit = ""] = nodeStatus.version.split("+");
     return [{ labels: { version, commit }, value: 1 }];
   });
   gauge(

@@ -19,7 +19,7 @@ type MetricType = "counter" | "gauge" | "histogram";
 interface Family {
   readonly type: MetricType;
   readonly help: string;
-  /** Each returns the lines of one metric. */
+  /** The collectors of this family. Each returns the text lines of one metric. */
   readonly members: ((name: string) => Iterable<string>)[];
 }
 
@@ -31,12 +31,16 @@ interface Family {
  */
 export class MetricRegistry {
   readonly #families = new Map<string, Family>();
-  readonly #others: (() => string)[] = [];
+  readonly #includedRegistries: (() => string)[] = [];
 
-  /** @param name Ends with its unit and `_total`. */
+  /**
+   * Creates and registers a counter.
+   *
+   * @param name Ends with its unit and `_total`.
+   */
   counter(name: string, help: string, labels: Labels = {}): Counter {
     const counter = new Counter();
-    this.#add("counter", name, help, (line) => [sampleLine(line, labels, counter.value)]);
+    this.#add("counter", name, help, (metricName) => [sampleLine(metricName, labels, counter.value)]);
     return counter;
   }
 
@@ -48,51 +52,55 @@ export class MetricRegistry {
 
   /** Adds a histogram that exists already. */
   show(name: string, help: string, histogram: Histogram, labels: Labels = {}): void {
-    this.#add("histogram", name, help, (line) => histogramLines(line, labels, histogram));
+    this.#add("histogram", name, help, (metricName) => histogramLines(metricName, labels, histogram));
   }
 
   /** Adds the text of another registry, which has other metrics. */
   include(text: () => string): void {
-    this.#others.push(text);
+    this.#includedRegistries.push(text);
   }
 
-  /** @param read Returns the current samples, or `undefined` if the value is unknown. */
+  /**
+   * Registers a metric whose value is read at each scrape.
+   *
+   * @param read Returns the current samples, or `undefined` if the value is unknown.
+   */
   observe(
     type: "counter" | "gauge",
     name: string,
     help: string,
     read: () => readonly Sample[] | number | undefined,
   ): void {
-    this.#add(type, name, help, (line) => {
-      const given = read();
-      if (given === undefined) return [];
-      const samples = typeof given === "number" ? [{ value: given }] : given;
-      return samples.map(({ labels, value }: Sample) => sampleLine(line, labels ?? {}, value));
+    this.#add(type, name, help, (metricName) => {
+      const reading = read();
+      if (reading === undefined) return [];
+      const samples = typeof reading === "number" ? [{ value: reading }] : reading;
+      return samples.map(({ labels, value }: Sample) => sampleLine(metricName, labels ?? {}, value));
     });
   }
 
   /** Returns all metrics in Prometheus's text format, version 0.0.4. A metric that throws is left out. */
   text(): string {
     let text = "";
-    for (const [name, { type, help, members }] of this.#families) {
-      const lines = members.flatMap((member) => contained("metrics", () => [...member(name)]) ?? []);
+    for (const [name, { type, help, members: collectors }] of this.#families) {
+      const lines = collectors.flatMap((collect) => contained("metrics", () => [...collect(name)]) ?? []);
       if (lines.length > 0) {
         text += `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${type}\n${lines.join("\n")}\n`;
       }
     }
-    return this.#others.reduce((whole, other) => whole + (contained("metrics", other) ?? ""), text);
+    return this.#includedRegistries.reduce((combined, other) => combined + (contained("metrics", other) ?? ""), text);
   }
 
-  #add(type: MetricType, name: string, help: string, member: (name: string) => Iterable<string>): void {
+  #add(type: MetricType, name: string, help: string, collect: (name: string) => Iterable<string>): void {
     invariant(/^[a-zA-Z_:][a-zA-Z0-9_:]*$/.test(name), "a metric's name has only letters, digits, _ and :", {
       name,
     });
     const family = this.#families.get(name);
     if (family === undefined) {
-      this.#families.set(name, { type, help, members: [member] });
+      this.#families.set(name, { type, help, members: [collect] });
     } else {
       invariant(family.type === type, "all metrics of a name have one type", { name });
-      family.members.push(member);
+      family.members.push(collect);
     }
   }
 }
@@ -102,9 +110,9 @@ export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 function* histogramLines(name: string, labels: Labels, histogram: Histogram): Iterable<string> {
   let cumulative = 0;
-  for (const [at, count] of histogram.counts.entries()) {
+  for (const [index, count] of histogram.counts.entries()) {
     cumulative += count;
-    const bound = histogram.bounds[at];
+    const bound = histogram.bounds[index];
     yield sampleLine(
       `${name}_bucket`,
       { ...labels, le: bound === undefined ? "+Inf" : `${bound}` },
@@ -116,7 +124,7 @@ function* histogramLines(name: string, labels: Labels, histogram: Histogram): It
 }
 
 function sampleLine(name: string, labels: Labels, value: number): string {
-  const pairs = Object.entries(labels).map(([label, given]) => `${label}="${escapeLabel(given)}"`);
+  const pairs = Object.entries(labels).map(([label, labelValue]) => `${label}="${escapeLabel(labelValue)}"`);
   return pairs.length === 0 ? `${name} ${value}` : `${name}{${pairs.join(",")}} ${value}`;
 }
 

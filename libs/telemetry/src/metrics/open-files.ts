@@ -2,16 +2,17 @@
 import { readdirSync, readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 
-/** Who may take how much of the reserve. Half of it always remains for the store, and for the start of a broker. */
-const RESERVE_LEFT = { client: 1, refusal: 0.85, monitoring: 0.7, member: 0.5 } as const;
+/** The fraction of the descriptor reserve that each kind of connection must leave free. Half of it always remains for the store, and for the start of a broker. */
+const RESERVE_LEFT_FREE = { client: 1, refusal: 0.85, monitoring: 0.7, member: 0.5 } as const;
+/** The size of the reserve: a fraction of the descriptor limit, with a minimum. */
 const RESERVE = { part: 0.2, min: 40 };
-/** How long a count of the open files is used. Counting takes long if there are many, and matters little far from the limit. */
-const COUNT_MS = { nearLimit: 250, otherwise: 10_000 };
+/** How long a count of the open files is cached. Counting is slow if there are many, and matters little far from the limit. */
+const COUNT_CACHE_MS = { nearLimit: 250, otherwise: 10_000 };
 
-/** "refusal": a client that is only told that there is no room. */
-export type ConnectionKind = keyof typeof RESERVE_LEFT;
+/** The priority class of a connection. "refusal" is a client that is accepted only to be told that the server is full. */
+export type ConnectionKind = keyof typeof RESERVE_LEFT_FREE;
 
-/** Returns how many files this process has open; `undefined` without /proc, or if none is left to ask with. */
+/** Returns how many files this process has open. `undefined` without /proc, or if no descriptor is free to read it. */
 export function openFileCount(): number | undefined {
   try {
     return readdirSync("/proc/self/fd").length;
@@ -20,7 +21,7 @@ export function openFileCount(): number | undefined {
   }
 }
 
-/** Returns how many it may open; `undefined` without /proc or a limit. Node raises the soft limit to the hard one. */
+/** Returns how many files this process may open. `undefined` without /proc or a limit. Node raises the soft limit to the hard one. */
 export function openFilesMax(): number | undefined {
   try {
     const soft = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
@@ -34,8 +35,8 @@ export function openFilesMax(): number | undefined {
 export class OpenFiles {
   #max: number | undefined;
   /** Descriptors of admitted connections. */
-  #held = 0;
-  #others = 0;
+  #connectionFiles = 0;
+  #otherFiles = 0;
   #countedAt = -Infinity;
 
   constructor(
@@ -43,30 +44,30 @@ export class OpenFiles {
   ) {}
 
   /**
-   * Counts a connection until it is closed.
+   * Admits a connection if enough descriptors are free, and counts it until it is closed.
    *
-   * @param files 2 if it is passed on through another connection.
-   * @returns False if there is no room. The caller closes it then.
+   * @param files 2 if the connection is proxied through another one.
+   * @returns False if it is not admitted. The caller must close it then.
    */
   admit(socket: Pick<Socket, "once">, kind: ConnectionKind, files = 1): boolean {
-    this.#countIfOld();
+    this.#recountIfStale();
     const max = this.#max ?? Infinity;
     const reserve = Math.max(RESERVE.min, (this.#max ?? 0) * RESERVE.part);
-    if (this.#others + this.#held + files > max - reserve * RESERVE_LEFT[kind]) return false;
-    this.#held += files;
-    socket.once("close", () => (this.#held -= files));
+    if (this.#otherFiles + this.#connectionFiles + files > max - reserve * RESERVE_LEFT_FREE[kind]) return false;
+    this.#connectionFiles += files;
+    socket.once("close", () => (this.#connectionFiles -= files));
     return true;
   }
 
-  #countIfOld(): void {
+  #recountIfStale(): void {
     const { max, count, now } = this.system;
-    const isNear = 2 * (this.#others + this.#held) > (this.#max ?? Infinity);
-    if (now() - this.#countedAt < (isNear ? COUNT_MS.nearLimit : COUNT_MS.otherwise)) return;
+    const isNearLimit = 2 * (this.#otherFiles + this.#connectionFiles) > (this.#max ?? Infinity);
+    if (now() - this.#countedAt < (isNearLimit ? COUNT_CACHE_MS.nearLimit : COUNT_CACHE_MS.otherwise)) return;
     this.#countedAt = now();
     this.#max = max() ?? this.#max; // an operator may change it while the process runs
-    if (this.#max !== undefined) this.#others = Math.max(0, (count() ?? this.#max) - this.#held);
+    if (this.#max !== undefined) this.#otherFiles = Math.max(0, (count() ?? this.#max) - this.#connectionFiles);
   }
 }
 
-/** The files of this process. All its ports are served by the main thread. */
+/** The descriptor budget of this process. The main thread serves all its ports. */
 export const PROCESS_FILES = new OpenFiles();

@@ -9,7 +9,7 @@ import {
 import type { MetricPage } from "../metric-export";
 import { parseMetricText, type MetricFamily, type Series } from "./metric-text";
 
-/** Times are in milliseconds since 1970. */
+/** The last value of a series, when it was read, and when its counting began. Times are in milliseconds since 1970. */
 interface Reading {
   readonly value: number;
   readonly at: number;
@@ -21,13 +21,13 @@ interface Reading {
  * histogram that is read only at an export.
  */
 export class MetricConverter {
-  /** Those of the last page, by series. */
+  /** The readings of the last snapshot, by series. */
   #readings = new Map<string, Reading>();
 
   /** @param startedAt The start of the process. */
   constructor(private readonly startedAt: number) {}
 
-  convert({ text, at }: MetricPage): MetricData[] {
+  convert({ text, at: readAt }: MetricPage): MetricData[] {
     const families = parseMetricText(text);
     const readings = new Map<string, Reading>();
     for (const { series, type } of families)
@@ -37,23 +37,23 @@ export class MetricConverter {
         const isReset = type !== "gauge" && last !== undefined && value < last.value;
         readings.set(key, {
           value,
-          at,
+          at: readAt,
           countsSince: isReset ? last.at : (last?.countsSince ?? this.startedAt),
         });
       }
     this.#readings = readings;
-    return families.map((family) => this.#dataOf(family));
+    return families.map((family) => this.#toMetricData(family));
   }
 
-  #dataOf({ name, type, help, series }: MetricFamily): MetricData {
-    const points = <Value>(valueOf: (one: Series) => Value): DataPoint<Value>[] =>
-      Array.from(series, ([key, one]) => {
-        const { countsSince, at } = this.#readings.get(key)!;
+  #toMetricData({ name, type, help, series }: MetricFamily): MetricData {
+    const points = <Value>(valueOf: (entry: Series) => Value): DataPoint<Value>[] =>
+      Array.from(series, ([key, entry]) => {
+        const { countsSince: startTime, at: readAt } = this.#readings.get(key)!;
         return {
-          startTime: hrTime(countsSince),
-          endTime: hrTime(at),
-          attributes: one.labels,
-          value: valueOf(one),
+          startTime: hrTime(startTime),
+          endTime: hrTime(readAt),
+          attributes: entry.labels,
+          value: valueOf(entry),
         };
       });
     const shared = {
@@ -71,7 +71,7 @@ export class MetricConverter {
 
 function histogramOf({ buckets, sum, value }: Series): Histogram {
   const boundaries = buckets.slice(0, -1).map(({ bound }) => bound);
-  const counts = buckets.map(({ count }, at) => count - (buckets[at - 1]?.count ?? 0));
+  const counts = buckets.map(({ count }, index) => count - (buckets[index - 1]?.count ?? 0));
   return { buckets: { boundaries, counts }, sum, count: value };
 }
 

@@ -1,10 +1,10 @@
-/** The samples of one metric that have the same labels, `le` aside. */
+/** A time series: the samples of one metric with the same labels, apart from a histogram's `le`. */
 export interface Series {
   readonly labels: Readonly<Record<string, string>>;
-  /** For a histogram, its count. */
+  /** The sample's value. For a histogram, its count. */
   value: number;
   sum: number;
-  /** Each count includes those of the buckets before it. */
+  /** The cumulative buckets of a histogram: each count includes those of the buckets before it. */
   readonly buckets: { readonly bound: number; readonly count: number }[];
 }
 
@@ -12,7 +12,7 @@ export interface MetricFamily {
   readonly name: string;
   readonly type: string;
   readonly help: string;
-  /** By a text that is unique among all families. */
+  /** The series, keyed by metric name and labels, which is unique among all families. */
   readonly series: Map<string, Series>;
 }
 
@@ -22,10 +22,10 @@ export function parseMetricText(text: string): MetricFamily[] {
   let family: MetricFamily | undefined;
   let help = "";
   for (const line of text.split("\n")) {
-    const [, comment, name = "", rest = ""] = /^# (HELP|TYPE) (\S+) (.*)$/s.exec(line) ?? [];
-    if (comment === "HELP") help = unescaped(rest);
+    const [, comment, name = "", argument = ""] = /^# (HELP|TYPE) (\S+) (.*)$/s.exec(line) ?? [];
+    if (comment === "HELP") help = unescaped(argument);
     else if (comment === "TYPE")
-      family = families.getOrInsert(name, { name, type: rest, help, series: new Map() });
+      family = families.getOrInsert(name, { name, type: argument, help, series: new Map() });
     else if (family !== undefined) addSample(family, line);
   }
   return [...families.values()];

@@ -1,4 +1,4 @@
-// The thread of `ExportThread`. Only it loads the SDKs for logs and metrics.
+// The entry point of the worker thread that `ExportThread` starts. Only this thread loads the SDKs for logs and metrics.
 import { parentPort, workerData } from "node:worker_threads";
 import { OTLPLogExporter } from "@opentelemetry/exporter-logs-otlp-proto";
 import { OTLPMetricExporter } from "@opentelemetry/exporter-metrics-otlp-proto";
@@ -51,12 +51,12 @@ function report(
   } satisfies ExportOutcome);
 }
 
-function notifier(signal: ThreadNotice["signal"]): (notice: ExportNotice) => void {
+function partialSuccessReporter(signal: ThreadNotice["signal"]): (notice: ExportNotice) => void {
   return (notice) => parentPort!.postMessage({ signal, notice } satisfies ThreadNotice);
 }
 
 function logSender({ collector, batching }: BatchedSignal): Sender<string> {
-  const otlp = new CollectorExporter((options) => new OTLPLogExporter(options), collector, notifier("logs"));
+  const otlp = new CollectorExporter((options) => new OTLPLogExporter(options), collector, partialSuccessReporter("logs"));
   const exporter: LogRecordExporter = {
     export: (records, done) =>
       otlp.export(records, (result) => {
@@ -71,28 +71,28 @@ function logSender({ collector, batching }: BatchedSignal): Sender<string> {
   return { send: (line) => logger.emit(logRecordOf(line)), flush: () => batches.forceFlush() };
 }
 
-/** Sends one page at a time. Only the newest page waits, because its counters include those of the older ones. */
+/** Sends one snapshot at a time. Only the newest snapshot is queued, because its cumulative counters include those of the older ones. */
 function metricSender(collector: Collector): Sender<MetricPage> {
   const exporter = new CollectorExporter(
     (options) => new OTLPMetricExporter(options),
     collector,
-    notifier("metrics"),
+    partialSuccessReporter("metrics"),
   );
   const converter = new MetricConverter(Math.round(Date.now() - process.uptime() * 1000));
-  let waiting: MetricPage | undefined;
+  let pending: MetricPage | undefined;
   let sent = Promise.resolve();
-  const sendWaiting = (done: () => void): void => {
-    const scopeMetrics = [{ scope: SCOPE, metrics: converter.convert(waiting!) }];
-    waiting = undefined;
+  const sendPending = (done: () => void): void => {
+    const scopeMetrics = [{ scope: SCOPE, metrics: converter.convert(pending!) }];
+    pending = undefined;
     exporter.export({ resource, scopeMetrics }, ({ error }) => {
       report("metrics", 0, error, collector);
       done();
     });
   };
   return {
-    send: (page) => {
-      if (waiting === undefined) sent = sent.then(() => new Promise<void>(sendWaiting));
-      waiting = page;
+    send: (snapshot) => {
+      if (pending === undefined) sent = sent.then(() => new Promise<void>(sendPending));
+      pending = snapshot;
     },
     flush: () => sent,
   };

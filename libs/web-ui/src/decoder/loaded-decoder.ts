@@ -1,5 +1,4 @@
-// Stands for `@quorate/kubernetes` in the page's bundle. Its exports are set once the second script has run, so only the children of
-// `WithDecoder` may use them.
+// Replaces `@quorate/kubernetes` in the web UI's main bundle. Its exports are set once the lazily loaded decoder script has run, so only the children of `WithDecoder` may use them.
 import { NoAnswerError, readText } from "../gateway/requests";
 import { Observed } from "../observed";
 import type * as Decoder from "./main";
@@ -14,7 +13,7 @@ export let isNamespaceName: typeof Decoder.isNamespaceName;
 export let parseRegistryKey: typeof Decoder.parseRegistryKey;
 export let REGISTRY_PREFIX: typeof Decoder.REGISTRY_PREFIX;
 
-/** The second script sets this. */
+/** The global that the decoder script sets. */
 declare const quorateDecoder: typeof Decoder | undefined;
 /** Missing in browsers without Trusted Types. */
 declare const trustedTypes: { createPolicy(name: string, rules: ScriptRules): ScriptRules } | undefined;
@@ -23,15 +22,15 @@ interface ScriptRules {
   createScript(code: string): string;
 }
 
-/** Any text may pass here, because the content security policy runs only the one whose hash it has. */
-const RULES: ScriptRules = { createScript: (code) => code };
+/** A Trusted Types policy that lets any script pass. That is safe, because the content security policy runs only the script whose hash it lists. */
+const PASS_THROUGH_POLICY: ScriptRules = { createScript: (code) => code };
 
 export const isDecoderLoaded = new Observed(false);
 
-/** Fetches and runs the second script. `import()` would need a wider policy, and browsers remember its failure. */
+/** Fetches and runs the decoder script. `import()` would need a wider content security policy, and browsers cache a failed import. */
 export async function loadDecoder(signal: AbortSignal): Promise<void> {
   const code = await readText("web-ui-decoder.js", signal);
-  const policy = typeof trustedTypes === "undefined" ? RULES : trustedTypes.createPolicy("decoder", RULES);
+  const policy = typeof trustedTypes === "undefined" ? PASS_THROUGH_POLICY : trustedTypes.createPolicy("decoder", PASS_THROUGH_POLICY);
   const script = document.createElement("script");
   script.text = policy.createScript(code);
   document.head.append(script);

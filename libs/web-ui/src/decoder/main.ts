@@ -1,4 +1,4 @@
-// The entry of the page's second script, which decodes and compares values. With Kubernetes' types it is half as large as the page.
+// The entry point of the decoder script, which decodes and compares values. It is loaded lazily, because with Kubernetes' types it is half as large as the main bundle.
 export {
   compareValues,
   decodeValue,

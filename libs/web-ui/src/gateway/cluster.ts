@@ -10,25 +10,25 @@ import {
 import { decodedKey, encodedKey } from "./keys";
 import { call, type CallOptions } from "./requests";
 
-/** A gateway answers within about a second, even if members hang. */
-const OVERVIEW_MS = 5000;
+/** The timeout for an overview. A gateway responds within about a second, even if members hang. */
+const OVERVIEW_TIMEOUT_MS = 5000;
 
 export interface Lease {
-  /** In hexadecimal, as commands print it. */
+  /** The lease id in hexadecimal, as commands print it. */
   readonly id: string;
-  /** Negative if the lease has ended. */
+  /** The remaining TTL. Negative if the lease has expired. */
   readonly leftSeconds: number;
   readonly grantedSeconds: number;
   readonly keys: readonly string[];
 }
 
 export function readOverview(signal: AbortSignal): Promise<Overview> {
-  return report("overview", {}, { signal, deadline: AbortSignal.timeout(OVERVIEW_MS) });
+  return fetchReport("overview", {}, { signal, deadline: AbortSignal.timeout(OVERVIEW_TIMEOUT_MS) });
 }
 
-/** Oldest first. */
+/** Reads the events of the timeline, oldest first. */
 export async function readEvents(signal: AbortSignal): Promise<readonly ClusterEvent[]> {
-  return (await report<Timeline>("events", {}, { signal, deadline: AbortSignal.timeout(OVERVIEW_MS) }))
+  return (await fetchReport<Timeline>("events", {}, { signal, deadline: AbortSignal.timeout(OVERVIEW_TIMEOUT_MS) }))
     .events;
 }
 
@@ -36,7 +36,7 @@ export async function readRevisionTimes(
   revisions: readonly number[],
   signal: AbortSignal,
 ): Promise<readonly RevisionTime[]> {
-  return (await report<RevisionTimes>("revisiontimes", { revisions }, { signal })).times;
+  return (await fetchReport<RevisionTimes>("revisiontimes", { revisions }, { signal })).times;
 }
 
 /** Returns a revision before which everything was written more than `agoMs` ago, by the gateway's clock. */
@@ -46,10 +46,10 @@ export async function readRevisionAt(agoMs: number, current: number, signal: Abo
   let high = current;
   // Each request narrows the range to one step between its samples. Where the times are unknown, the range stays wide.
   for (let step = Infinity; step > 1 && low <= high;) {
-    const finer = Math.ceil((high - low + 1) / TIMED_REVISIONS_MAX);
-    if (finer >= step) break;
-    step = finer;
-    const samples = Array.from({ length: Math.floor((high - low) / step) + 1 }, (_, at) => low + at * finer);
+    const nextStep = Math.ceil((high - low + 1) / TIMED_REVISIONS_MAX);
+    if (nextStep >= step) break;
+    step = nextStep;
+    const samples = Array.from({ length: Math.floor((high - low) / step) + 1 }, (_, index) => low + index * nextStep);
     const times = await readRevisionTimes(samples, signal);
     low = (times.findLast(({ latest }) => latest < time)?.revision ?? low - 1) + 1;
     high = times.find(({ latest }) => latest >= time)?.revision ?? high;
@@ -58,26 +58,26 @@ export async function readRevisionAt(agoMs: number, current: number, signal: Abo
 }
 
 export function readUsage(prefix: string, from: string, signal: AbortSignal): Promise<Usage> {
-  return report("usage", { prefix: encodedKey(prefix), from: encodedKey(from) }, { signal });
+  return fetchReport("usage", { prefix: encodedKey(prefix), from: encodedKey(from) }, { signal });
 }
 
-/** Returns the ids in decimal. */
+/** Reads the ids of all leases, in decimal. */
 export async function readLeaseIds(signal: AbortSignal): Promise<string[]> {
   const { leases = [] } = await call<{ leases?: { ID: string }[] }>("lease/leases", {}, { signal });
   return leases.map(({ ID }) => ID);
 }
 
 export async function readLease(ID: string, withKeys: boolean, signal: AbortSignal): Promise<Lease> {
-  type Answer = { TTL?: string; grantedTTL?: string; keys?: string[] };
+  type TimeToLiveJson = { TTL?: string; grantedTTL?: string; keys?: string[] };
   const {
     TTL = 0,
     grantedTTL = 0,
     keys = [],
-  } = await call<Answer>("lease/timetolive", { ID, keys: withKeys }, { signal });
+  } = await call<TimeToLiveJson>("lease/timetolive", { ID, keys: withKeys }, { signal });
   const id = BigInt.asUintN(64, BigInt(ID)).toString(16);
   return { id, leftSeconds: Number(TTL), grantedSeconds: Number(grantedTTL), keys: keys.map(decodedKey) };
 }
 
-async function report<T>(name: string, request: object, options: CallOptions): Promise<T> {
+async function fetchReport<T>(name: string, request: object, options: CallOptions): Promise<T> {
   return JSON.parse((await call<{ json: string }>(`inspection/${name}`, request, options)).json) as T;
 }

@@ -1,4 +1,4 @@
-// Keys are texts here, as `keyText` spells them. In etcd's JSON, bytes are base64, numbers are strings, and zeros are left out.
+// Reads and writes keys. A key is a string here, percent-encoded by `keyText`. In etcd's JSON, bytes are base64, numbers are strings, and zeros are left out.
 import { keyOfText, keyText } from "@quorate/inspection";
 import { bytesOfLatin1, latin1Of } from "../values/latin1";
 import { call, OUT_OF_RANGE, RefusedError } from "./requests";
@@ -7,11 +7,11 @@ import { call, OUT_OF_RANGE, RefusedError } from "./requests";
 export interface Version {
   readonly key: string;
   readonly revision: number;
-  /** `undefined`: the key was deleted. */
+  /** The value, or `undefined` if the key was deleted. */
   readonly value: Uint8Array | undefined;
-  /** 1 for the put that created the key. */
+  /** etcd's version counter of the key: 1 for the put that created it. */
   readonly version: number;
-  /** In decimal. */
+  /** The id of the key's lease, in decimal. */
   readonly lease: string | undefined;
 }
 
@@ -25,32 +25,40 @@ export function decodedKey(base64: string): string {
   return keyText(bytesOfLatin1(atob(base64)));
 }
 
-/** Returns the key at a revision, and the store's current revision. @param at 0: now. */
+/**
+ * Reads a key at a revision, and the store's current revision.
+ *
+ * @param atRevision 0 means the current revision.
+ */
 export async function readKey(
   key: string,
-  at: number,
+  atRevision: number,
   signal: AbortSignal,
 ): Promise<{ readonly found: Version | undefined; readonly revision: number }> {
-  type Answer = { header: { revision: string }; kvs?: [KeyValueJson] };
-  const { header, kvs } = await call<Answer>("kv/range", { key: encodedKey(key), revision: at }, { signal });
+  type RangeJson = { header: { revision: string }; kvs?: [KeyValueJson] };
+  const { header, kvs } = await call<RangeJson>("kv/range", { key: encodedKey(key), revision: atRevision }, { signal });
   return { found: kvs && versionOf(kvs[0], false), revision: Number(header.revision) };
 }
 
 /** Returns the key at a past revision; "unknown" if the store doesn't have that revision. */
 export async function readVersion(
   key: string,
-  at: number,
+  atRevision: number,
   signal: AbortSignal,
 ): Promise<Version | "absent" | "unknown"> {
   try {
-    return (await readKey(key, at, signal)).found ?? "absent";
+    return (await readKey(key, atRevision, signal)).found ?? "absent";
   } catch (error) {
     if (error instanceof RefusedError && error.code === OUT_OF_RANGE) return "unknown";
     throw error;
   }
 }
 
-/** Returns the store's current revision. @param prefix One that the user may read. */
+/**
+ * Reads the store's current revision.
+ *
+ * @param prefix Any prefix that the user may read.
+ */
 export async function readRevision(prefix: string, signal: AbortSignal): Promise<number> {
   const request = { key: encodedKey(prefix || "%00"), count_only: true };
   return Number(
@@ -60,39 +68,40 @@ export async function readRevision(prefix: string, signal: AbortSignal): Promise
 
 /** Yields the versions before `newest`, back to the key's creation or to the last compaction. */
 export async function* earlierVersions(newest: Version, signal: AbortSignal): AsyncGenerator<Version, void> {
-  for (let last = newest; last.version > 1;) {
-    const found = await readVersion(last.key, last.revision - 1, signal);
-    if (typeof found === "string") return;
-    last = found;
-    yield found;
+  for (let current = newest; current.version > 1;) {
+    const earlier = await readVersion(current.key, current.revision - 1, signal);
+    if (typeof earlier === "string") return;
+    current = earlier;
+    yield earlier;
   }
 }
 
 /**
- * Puts or deletes a key, unless it has changed since the user saw it. The key keeps its lease. If it already is as wanted, that
+ * Puts or deletes a key, unless it has changed since the user saw it. The key keeps its lease. If it already has the new value, that
  * counts as success: an earlier attempt with an unknown outcome may have written it.
  *
  * @param value `undefined` deletes the key.
  */
 export async function changeKey(
   name: string,
-  seen: Version | undefined,
+  expected: Version | undefined,
   value: Uint8Array | undefined,
 ): Promise<void> {
   const key = encodedKey(name);
-  const exists = seen?.value !== undefined;
-  const compare = { key, target: "MOD", result: "EQUAL", mod_revision: exists ? seen.revision : 0 };
+  const exists = expected?.value !== undefined;
+  const compare = { key, target: "MOD", result: "EQUAL", mod_revision: exists ? expected.revision : 0 };
   const change =
     value === undefined
       ? { request_delete_range: { key } }
       : { request_put: { key, value: base64Of(value), ignore_lease: exists } };
   const request = { compare: [compare], success: [change], failure: [{ request_range: { key } }] };
-  type Answer = { succeeded?: true; responses: [{ response_range?: { kvs?: [KeyValueJson] } }] };
-  const { succeeded, responses } = await call<Answer>("kv/txn", request, { needsLeader: true });
+  type TxnJson = { succeeded?: true; responses: [{ response_range?: { kvs?: [KeyValueJson] } }] };
+  const { succeeded, responses } = await call<TxnJson>("kv/txn", request, { needsLeader: true });
   if (succeeded === true) return;
-  const found = responses[0].response_range?.kvs?.[0];
-  if ((found && (found.value ?? "")) !== (value && base64Of(value)))
-    throw new Error("it has been changed since you saw it");
+  const current = responses[0].response_range?.kvs?.[0];
+  const currentValue = current && (current.value ?? "");
+  const newValue = value && base64Of(value);
+  if (currentValue !== newValue) throw new Error("it has been changed since you saw it");
 }
 
 export function versionOf(

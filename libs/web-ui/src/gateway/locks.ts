@@ -1,4 +1,4 @@
-// A lock or an election is only keys `NAME/LEASE`, with the lease in hexadecimal, and no member keeps a list of them.
+// Finds locks and elections by searching. Each consists only of keys `NAME/LEASE`, with the lease id in hexadecimal, and no member keeps a list of them.
 import { bytesOfLatin1 } from "../values/latin1";
 import { contenderName } from "../values/contenders";
 import { coveredParts, isCovered, NO_END, prefixRange, type KeyRange } from "../values/key-ranges";
@@ -8,22 +8,22 @@ import type { Rights } from "./rights";
 import { call } from "./requests";
 
 const SCANNED_KEYS_MAX = 2000;
-const ASKED_LEASES_MAX = 200;
+const SCANNED_LEASES_MAX = 200;
 const QUEUES_MAX = 50;
 const CONTENDERS_MAX = 10;
 const RANGES_MAX = 20;
-const LEASES_AT_ONCE = 4;
+const LEASE_READ_CONCURRENCY = 4;
 const LARGE_SEARCH_EVERY_MS = 30_000;
 
 export interface Search {
   readonly names: readonly string[];
-  /** False if there may be more. */
+  /** False if there may be more locks than were found. */
   readonly isWhole: boolean;
 }
 
 export interface Contender {
   readonly key: string;
-  /** In hexadecimal. */
+  /** The id of the contender's lease, in hexadecimal. */
   readonly lease: string;
   readonly value: Uint8Array;
   readonly createRevision: number;
@@ -31,7 +31,7 @@ export interface Contender {
 
 export interface Queue {
   readonly name: string;
-  /** The holder, and the first of those who wait. */
+  /** The holder of the lock, followed by the first few waiters. */
   readonly contenders: readonly Contender[];
   readonly length: number;
 }
@@ -42,10 +42,10 @@ interface RangeJson {
   readonly more?: boolean;
 }
 
-/** Finds the names of locks and elections, again and again, with little work for a large store. */
+/** Finds the names of locks and elections. It is polled, so in a large store it limits its scans and caches their result. */
 export class LockSearch {
-  #large: { readonly found: Search; readonly at: number } | undefined;
-  #ofLeases: Search | undefined;
+  #cachedResult: { readonly found: Search; readonly at: number } | undefined;
+  #leaseResult: Search | undefined;
 
   constructor(
     private readonly prefix: string,
@@ -53,21 +53,21 @@ export class LockSearch {
   ) {}
 
   async run(signal: AbortSignal): Promise<Search> {
-    if (this.#large && performance.now() - this.#large.at < LARGE_SEARCH_EVERY_MS) return this.#large.found;
-    const ofKeys = await searchKeys(this.prefix, this.rights.readable, signal);
+    if (this.#cachedResult && performance.now() - this.#cachedResult.at < LARGE_SEARCH_EVERY_MS) return this.#cachedResult.found;
+    const keyResult = await searchKeys(this.prefix, this.rights.readable, signal);
     // A long list of leases is read only once. Without a leader, leases can't be read at all.
-    if (!ofKeys.isWhole && this.rights.readsAll && this.#ofLeases?.isWhole !== false)
-      this.#ofLeases = await searchLeases(signal).catch(() => undefined);
-    const all = new Set([...ofKeys.names, ...(this.#ofLeases?.names ?? [])]);
-    const names = [...all].filter((name) => `${name}/`.startsWith(this.prefix)).sort();
-    const isWhole = (ofKeys.isWhole || this.#ofLeases?.isWhole === true) && names.length <= QUEUES_MAX;
-    const found = { names: names.slice(0, QUEUES_MAX), isWhole };
-    this.#large = ofKeys.isWhole ? undefined : { found, at: performance.now() };
-    return found;
+    if (!keyResult.isWhole && this.rights.readsAll && this.#leaseResult?.isWhole !== false)
+      this.#leaseResult = await searchLeases(signal).catch(() => undefined);
+    const allNames = new Set([...keyResult.names, ...(this.#leaseResult?.names ?? [])]);
+    const names = [...allNames].filter((name) => `${name}/`.startsWith(this.prefix)).sort();
+    const isComplete = (keyResult.isWhole || this.#leaseResult?.isWhole === true) && names.length <= QUEUES_MAX;
+    const result = { names: names.slice(0, QUEUES_MAX), isWhole: isComplete };
+    this.#cachedResult = keyResult.isWhole ? undefined : { found: result, at: performance.now() };
+    return result;
   }
 }
 
-/** Looks through the first keys below `prefix`. It asks only for what the user may read, so the audit log gets no refusals. */
+/** Scans the first keys under `prefix`. It requests only what the user may read, so that the audit log gets no refusals. */
 async function searchKeys(
   prefix: string,
   readable: readonly KeyRange[],
@@ -77,7 +77,7 @@ async function searchKeys(
   let names: string[] = [];
   let limit = SCANNED_KEYS_MAX;
   for (const range of ranges.slice(0, RANGES_MAX)) {
-    const request = { ...jsonOf(range), limit, keys_only: true, serializable: true };
+    const request = { ...rangeToJson(range), limit, keys_only: true, serializable: true };
     const { kvs = [], more } = await call<RangeJson>("kv/range", request, { signal });
     names = names.concat(kvs.flatMap(({ key, lease = "0" }) => contenderName(decodedKey(key), lease) ?? []));
     limit -= kvs.length;
@@ -86,23 +86,23 @@ async function searchKeys(
   return { names, isWhole: ranges.length <= RANGES_MAX };
 }
 
-/** Looks at the keys of the oldest and the newest leases. A store with many keys often has few leases. */
+/** Scans the keys of the oldest and the newest leases. A store with many keys often has few leases. */
 async function searchLeases(signal: AbortSignal): Promise<Search> {
-  const all = await readLeaseIds(signal);
-  const ids = all.filter((_, at) => at < ASKED_LEASES_MAX / 2 || at >= all.length - ASKED_LEASES_MAX / 2);
+  const allIds = await readLeaseIds(signal);
+  const ids = allIds.filter((_, index) => index < SCANNED_LEASES_MAX / 2 || index >= allIds.length - SCANNED_LEASES_MAX / 2);
   const names: string[] = [];
-  const askOn = async (): Promise<void> => {
+  const scanLeases = async (): Promise<void> => {
     for (let id = ids.pop(); id !== undefined; id = ids.pop())
       for (const key of (await readLease(id, true, signal)).keys) {
         const name = contenderName(key, id);
         if (name !== undefined) names.push(name);
       }
   };
-  await Promise.all(Array.from({ length: LEASES_AT_ONCE }, askOn));
-  return { names, isWhole: all.length <= ASKED_LEASES_MAX };
+  await Promise.all(Array.from({ length: LEASE_READ_CONCURRENCY }, scanLeases));
+  return { names, isWhole: allIds.length <= SCANNED_LEASES_MAX };
 }
 
-/** Reads the queues as their contenders do: the key that was created first holds the lock. It needs no majority. */
+/** Reads the wait queues of locks as their contenders do: the key that was created first holds the lock. The reads are serializable, so they need no quorum. */
 export async function readQueues(
   names: readonly string[],
   readable: readonly KeyRange[],
@@ -111,10 +111,10 @@ export async function readQueues(
   const queues: Queue[] = [];
   for (const name of names) {
     const range = prefixRange(`${name}/`);
-    // With a part of a queue, the page would name the wrong holder.
+    // A queue that the user may read only in part is skipped, because it could show the wrong holder.
     if (!isCovered(range, readable)) continue;
     const request = {
-      ...jsonOf(range),
+      ...rangeToJson(range),
       sort_target: "CREATE",
       sort_order: "ASCEND",
       limit: CONTENDERS_MAX,
@@ -132,6 +132,6 @@ export async function readQueues(
   return queues;
 }
 
-function jsonOf({ start, end }: KeyRange): object {
+function rangeToJson({ start, end }: KeyRange): object {
   return { key: btoa(start), range_end: btoa(end === NO_END ? "\0" : end) };
 }

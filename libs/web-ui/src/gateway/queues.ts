@@ -2,7 +2,11 @@ import { keyOfText } from "@quorate/inspection";
 import { jsonQueueStore, QueueJobs, QueueLayout } from "@quorate/queue";
 import { call } from "./requests";
 
-/** Returns a queue whose requests go to this page's gateway. @param name As `keyText` spells it. */
+/**
+ * Returns a work queue whose requests go to this web UI's gateway.
+ *
+ * @param name The queue's name, percent-encoded by `keyText`.
+ */
 export function queueNamed(name: string, signal?: AbortSignal): QueueJobs {
   const layout = new QueueLayout(new TextDecoder("utf-8", { ignoreBOM: true }).decode(keyOfText(name)));
   const store = jsonQueueStore((request) =>

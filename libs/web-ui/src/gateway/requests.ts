@@ -6,23 +6,23 @@ const PERMISSION_DENIED = 7;
 export const OUT_OF_RANGE = 11;
 const UNAUTHENTICATED = 16;
 const UNKNOWN = 2;
-/** A cancelled watch has only the name of its code. */
+/** Maps the names of gRPC codes to their numbers. The `cancel_reason` of a watch has only the name. */
 const CODES_BY_NAME: Readonly<Record<string, number>> = {
   InvalidArgument: INVALID_ARGUMENT,
   PermissionDenied: PERMISSION_DENIED,
   Unauthenticated: UNAUTHENTICATED,
 };
 
-const LOG_OUT_MS = 5000;
-/** A gateway gives a request up much sooner, so only one that hangs takes this long. */
-const ANSWER_MS = 30_000;
+const LOGOUT_TIMEOUT_MS = 5000;
+/** The timeout of a request. A gateway times out much sooner itself, so only one that hangs takes this long. */
+const REQUEST_TIMEOUT_MS = 30_000;
 
-/** The gateway has answered with a failure. */
+/** The gateway has responded with an error. */
 export class RefusedError extends Error {
   constructor(
     message: string,
     readonly code: number,
-    /** True if a write may have been applied all the same, or may still be. */
+    /** True if a write may have been applied despite the error, or may still be. */
     readonly isOutcomeUnknown = false,
   ) {
     super(message.replace(/^(?:etcdserver|quorate): /, ""));
@@ -57,15 +57,15 @@ export class NoAnswerError extends Error {
 
 export interface CallOptions {
   readonly signal?: AbortSignal;
-  /** Default: 30 s from now. */
+  /** Aborts the request when its time is up. Default: 30 s from now. */
   readonly deadline?: AbortSignal;
-  /** Without a leader, the request is refused at once, and a stream ends. */
+  /** If true, the request is refused at once while there is no leader, and a stream ends. */
   readonly needsLeader?: boolean;
-  /** Default: that of the session. */
+  /** The auth token. Default: the session's. */
   readonly token?: string;
 }
 
-/** The login lasts as long as the tab. It is no cookie, so other sites can't make the browser send it. */
+/** The user's login. Its token is in `sessionStorage`, and so lasts as long as the tab. It is no cookie, so other sites can't make the browser send it. */
 export const session = {
   /** True from a refusal for lack of a valid token until the next login. */
   needsLogin: new Observed(false),
@@ -74,84 +74,96 @@ export const session = {
     return sessionStorage.getItem("user") ?? undefined;
   },
 
-  /** A login without a leader shows only how the members are doing. */
+  /** True after a login without a leader. Its token allows reading only the members' health. */
   get isOnlyForHealth(): boolean {
     return sessionStorage.getItem("token")?.startsWith("health.") === true;
   },
 
   async logIn(name: string, password: string): Promise<void> {
-    // With this in place of a token, a login also works without a leader. The page then shows only the members.
+    // With the pseudo-token "health", a login works even without a leader. The web UI then shows only the members.
     const { token } = await call<{ token: string }>(
       "auth/authenticate",
       { name, password },
       { token: "health" },
     );
-    const former = this.user;
+    const previousUser = this.user;
     sessionStorage.setItem("token", token);
     sessionStorage.setItem("user", name);
-    // The page still holds what the former user has seen.
-    if (former !== undefined && former !== name) location.reload();
+    // A reload drops the data that the previous user has seen.
+    if (previousUser !== undefined && previousUser !== name) location.reload();
     else this.needsLogin.set(false);
   },
 
-  /** Ends the token at the cluster, so that a copy of it is of no use. This tab forgets it even if that fails. */
+  /** Revokes the token in the cluster, so that a stolen copy is useless. This tab forgets the token even if that fails. */
   async logOut(): Promise<void> {
-    const ended = call("auth/logout", {}, { deadline: AbortSignal.timeout(LOG_OUT_MS) });
+    const revocation = call("auth/logout", {}, { deadline: AbortSignal.timeout(LOGOUT_TIMEOUT_MS) });
     sessionStorage.removeItem("token");
     sessionStorage.removeItem("user");
-    await ended;
+    await revocation;
   },
 };
 
-/** Calls the HTTP/JSON API. @throws {RefusedError | NoAnswerError} */
-export async function call<Answer>(
+/**
+ * Calls the HTTP/JSON API.
+ *
+ * @throws {RefusedError | NoResponseError}
+ */
+export async function call<Result>(
   path: string,
   request: object,
   options: CallOptions = {},
-): Promise<Answer> {
-  const { signal, deadline = AbortSignal.timeout(ANSWER_MS) } = options;
-  const limited = AbortSignal.any([deadline, ...(signal ? [signal] : [])]);
-  const response = await post(path, request, { ...options, signal: limited });
-  return (await answered(response.json())) as Answer;
+): Promise<Result> {
+  const { signal, deadline = AbortSignal.timeout(REQUEST_TIMEOUT_MS) } = options;
+  const combinedSignal = AbortSignal.any([deadline, ...(signal ? [signal] : [])]);
+  const response = await post(path, request, { ...options, signal: combinedSignal });
+  return (await mapNetworkError(response.json())) as Result;
 }
 
-/** Calls an operation that answers with a line for each response. @throws {RefusedError | NoAnswerError} */
-export async function* stream<Answer>(
+/**
+ * Calls a streaming operation, whose body has one line of JSON for each response.
+ *
+ * @throws {RefusedError | NoResponseError}
+ */
+export async function* stream<Result>(
   path: string,
   request: object,
   options: CallOptions,
-): AsyncGenerator<Answer, void> {
+): AsyncGenerator<Result, void> {
   const reader = (await post(path, request, options)).body!.pipeThrough(new TextDecoderStream()).getReader();
   try {
-    let begun = "";
-    for (let chunk = await answered(reader.read()); !chunk.done; chunk = await answered(reader.read())) {
+    let partialLine = "";
+    for (let chunk = await mapNetworkError(reader.read()); !chunk.done; chunk = await mapNetworkError(reader.read())) {
       const lines = chunk.value.split("\n");
-      lines[0] = begun + lines[0]!;
-      begun = lines.pop()!;
+      lines[0] = partialLine + lines[0]!;
+      partialLine = lines.pop()!;
       for (const line of lines) {
-        const { result } = JSON.parse(line) as { result?: Answer };
-        if (result === undefined) throw refusalIn(line);
+        const { result } = JSON.parse(line) as { result?: Result };
+        if (result === undefined) throw parseRefusal(line);
         yield result;
       }
     }
   } finally {
-    // A browser opens only six connections to a host. Cancelling fails if the stream has failed already.
+    // Frees the connection, because a browser opens only six to a host. Cancelling fails if the stream has failed already.
     reader.cancel().catch(() => undefined);
   }
 }
 
-/** Reads a file that the gateway serves beside the page. @throws {NoAnswerError} */
+/**
+ * Reads a file that the gateway serves beside the web UI.
+ *
+ * @throws {NoResponseError}
+ */
 export async function readText(path: string, signal: AbortSignal): Promise<string> {
-  const limited = AbortSignal.any([AbortSignal.timeout(ANSWER_MS), signal]);
-  const response = await answered(fetch(path, { signal: limited }));
+  const combinedSignal = AbortSignal.any([AbortSignal.timeout(REQUEST_TIMEOUT_MS), signal]);
+  const response = await mapNetworkError(fetch(path, { signal: combinedSignal }));
   if (!response.ok) throw new NoAnswerError(`answers with HTTP status ${response.status}`);
-  return answered(response.text());
+  return mapNetworkError(response.text());
 }
 
 async function post(path: string, request: object, options: CallOptions): Promise<Response> {
   const { signal = null, needsLeader, token = sessionStorage.getItem("token") } = options;
-  // The path is relative, so the page also works below a prefix of a proxy.
-  const response = await answered(
+  // The path is relative, so that the web UI also works under a proxy's path prefix.
+  const response = await mapNetworkError(
     fetch(`v3/${path}`, {
       method: "POST",
       body: JSON.stringify(request),
@@ -165,19 +177,19 @@ async function post(path: string, request: object, options: CallOptions): Promis
   if (response.ok) return response;
   const isJson = response.headers.get("Content-Type")?.includes("json") === true;
   if (!isJson) throw new NoAnswerError(`answers with HTTP status ${response.status}`);
-  const refusal = refusalIn(
-    await answered(response.text()),
+  const refusal = parseRefusal(
+    await mapNetworkError(response.text()),
     response.headers.get("Quorate-Outcome") === "unknown",
   );
-  // A login without a leader is refused nearly everywhere, and is valid all the same.
+  // A health-only token is refused nearly everywhere although it is valid. So only a refused overview proves that it has expired.
   const provesExpiry = !session.isOnlyForHealth || path === "inspection/overview";
   if (refusal.needsLogin && provesExpiry && token === sessionStorage.getItem("token"))
     session.needsLogin.set(true);
   throw refusal;
 }
 
-/** Each browser has its own words for a broken connection, and none of them names the host. */
-function answered<T>(step: Promise<T>): Promise<T> {
+/** Converts network errors to a `NoResponseError`. Each browser has its own message for a broken connection, and none of them names the host. */
+function mapNetworkError<T>(step: Promise<T>): Promise<T> {
   return step.catch(() => Promise.reject(new NoAnswerError()));
 }
 
@@ -186,8 +198,8 @@ interface Status {
   readonly code?: number;
 }
 
-/** Streams wrap their status in `error`. */
-function refusalIn(json: string, isOutcomeUnknown = false): RefusedError {
+/** Parses the body of an error response. Streams wrap their status in the field `error`. */
+function parseRefusal(json: string, isOutcomeUnknown = false): RefusedError {
   const body = JSON.parse(json) as Status & { readonly error?: string | Status };
   const { message, code } = typeof body.error === "object" ? body.error : body;
   if (message === undefined || code === undefined)

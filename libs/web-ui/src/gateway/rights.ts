@@ -1,10 +1,10 @@
 import { coveredParts, NO_END, type KeyRange } from "../values/key-ranges";
 import { call, session } from "./requests";
 
-/** They only decide what the page offers and asks for: members check each request. */
+/** The user's permissions. They only decide what the web UI offers and requests. The members still check each request. */
 export interface Rights {
   readonly readable: readonly KeyRange[];
-  /** The ranges of the permissions to read, as the roles have them. */
+  /** The ranges of the read permissions as the roles list them, not merged. */
   readonly granted: readonly KeyRange[];
   readonly readsAll: boolean;
   readonly mayWrite: boolean;
@@ -27,10 +27,10 @@ export async function readRights(signal: AbortSignal): Promise<Rights> {
     { signal },
   );
   if (roles.includes("root")) return ALL_RIGHTS;
-  const read = await Promise.all(
+  const roleResponses = await Promise.all(
     roles.map((role) => call<{ perm?: PermissionJson[] }>("auth/role/get", { role }, { signal })),
   );
-  const permissions = read.flatMap(({ perm = [] }) => perm);
+  const permissions = roleResponses.flatMap(({ perm = [] }) => perm);
   const granted = permissions.filter(({ permType }) => permType !== "WRITE").map(rangeOf);
   const readable = coveredParts(ALL_KEYS, granted);
   return {
@@ -44,5 +44,6 @@ export async function readRights(signal: AbortSignal): Promise<Rights> {
 function rangeOf({ key = "", range_end = "" }: PermissionJson): KeyRange {
   const start = atob(key);
   const end = atob(range_end);
-  return { start, end: end === "" ? `${start}\0` : end === "\0" ? NO_END : end };
+  if (end === "") return { start, end: `${start}\0` };
+  return { start, end: end === "\0" ? NO_END : end };
 }

@@ -1,10 +1,14 @@
-/** What a source needs to stay current. Each includes those before it. */
+/** What a source needs to stay up to date. Each requirement includes those before it. */
 export const NEEDS = ["gateway", "leader", "watches"] as const;
 export type Need = (typeof NEEDS)[number];
 
-/** Data that the page shows. `useLive` runs a source, and runs it again after a failure. */
+/** A source of data that the web UI shows. `useLive` runs a source, and restarts it after a failure. */
 export interface Source<T> {
   readonly needs: Need;
-  /** Yields each new value. @param last The last value of an earlier run, from which this one resumes. */
+  /**
+   * Yields each new value.
+   *
+   * @param last The last value of an earlier run, from which this one resumes.
+   */
   run(signal: AbortSignal, last: T | undefined): AsyncIterable<T>;
 }

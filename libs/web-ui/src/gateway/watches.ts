@@ -1,4 +1,4 @@
-// Sources that follow changes. Each keeps in its value the revision at which it must go on, so it loses nothing over a failure.
+// Sources that follow changes by a watch. Each keeps the revision to resume from in its value, so a failure loses no event.
 import { afterPrefix } from "@quorate/base";
 import { keyOfText } from "@quorate/inspection";
 import {
@@ -19,7 +19,7 @@ export const CHANGES_MAX = 100;
 export interface WatchRequest {
   readonly key: string;
   readonly isPrefix?: boolean;
-  /** If this revision was compacted, the watch begins with the oldest one that is kept. */
+  /** The start revision. If it was compacted, the watch begins with the oldest one that remains. */
   readonly from: number;
   readonly onlyDeletes?: boolean;
   readonly withPrevious?: boolean;
@@ -27,33 +27,33 @@ export interface WatchRequest {
 
 /** A change of a key. */
 export interface KeyEvent extends Version {
-  /** The value before. It is missing for a new key, without `withPrevious`, and if it was compacted. */
+  /** The previous value. It is missing for a new key, without `withPrevious`, and if it was compacted. */
   readonly previous: Uint8Array | undefined;
 }
 
 /** How far a watch has come. */
-interface Position {
+interface WatchPosition {
   /** The first revision whose events have not all arrived. */
   readonly next: number;
-  /** Set if earlier changes may be missing. */
+  /** The revision of a compaction that the watch has run into. Earlier changes may be missing. */
   readonly compactRevision: number | undefined;
 }
 
-export interface KeyHistory extends Position {
-  /** Newest first. */
+export interface KeyHistory extends WatchPosition {
+  /** The key's versions, newest first. */
   readonly versions: readonly Version[];
-  /** `undefined` while the key doesn't exist. */
+  /** The key's current version, or `undefined` while it doesn't exist. */
   readonly current: Version | undefined;
   /** True if the whole history of the store is searched. */
   readonly isWhole: boolean;
 }
 
-export interface ChangeList<Item> extends Position {
-  /** Newest first. */
+export interface ChangeList<Item> extends WatchPosition {
+  /** The changes, newest first. */
   readonly items: readonly Item[];
   /** How many changes were left out as noise. */
   readonly noiseCount: number;
-  /** The store's revision when the list was first read. The watch has reached the present once `next` is beyond it. */
+  /** The store's revision when the list was first read. The watch has caught up once `nextRevision` is beyond it. */
   readonly firstRevision: number;
 }
 
@@ -69,48 +69,49 @@ interface WatchJson {
 
 const ZERO = Uint8Array.of(0);
 
-/**
- * Follows a key. The versions since its creation take one read each. Anything before needs a watch through the whole
- * history of the store, so that is done only on request, or if the key is gone.
- */
-export function keyHistory(key: string, wantsWhole: boolean): Source<KeyHistory> {
+/** Follows the history of a key. The versions since its creation take one read each. Earlier ones need a watch through the whole history of the store, so that is done only on request, or if the key is deleted. */
+export function keyHistory(key: string, wantsFullHistory: boolean): Source<KeyHistory> {
   return {
     needs: "watches",
     async *run(signal, last) {
-      const { found, revision } = await readKey(key, 0, signal);
+      const { found: latest, revision } = await readKey(key, 0, signal);
       const resumed = isResumable(last, revision) ? last : undefined;
-      const isWhole = resumed?.isWhole ?? (wantsWhole || found === undefined);
+      const isFullHistory = resumed?.isWhole ?? (wantsFullHistory || latest === undefined);
       let versions = resumed?.versions ?? [];
-      let position: Position = resumed ?? startAt(isWhole ? 1 : revision + 1);
-      const withVersions = (more: readonly (Version | undefined)[]): KeyHistory => {
-        const known = [...versions, ...more].filter((version) => version !== undefined);
-        const byRevision = new Map(known.map((version) => [version.revision, version]));
+      let position: WatchPosition = resumed ?? startAt(isFullHistory ? 1 : revision + 1);
+      const withVersions = (added: readonly (Version | undefined)[]): KeyHistory => {
+        const merged = [...versions, ...added].filter((version) => version !== undefined);
+        const byRevision = new Map(merged.map((version) => [version.revision, version]));
         versions = [...byRevision.values()].sort((a, b) => b.revision - a.revision).slice(0, VERSIONS_MAX);
-        // While the watch is in the past, its newest version is not the current one.
-        const newest = (versions[0]?.revision ?? 0) > revision ? versions[0] : found;
-        return { ...position, versions, current: newest?.value && newest, isWhole };
+        // While the watch is still catching up, its newest version is not the current one.
+        const newest = (versions[0]?.revision ?? 0) > revision ? versions[0] : latest;
+        return { ...position, versions, current: newest?.value && newest, isWhole: isFullHistory };
       };
-      yield withVersions([found]);
+      yield withVersions([latest]);
       const oldest = versions.length < VERSIONS_MAX ? versions.at(-1) : undefined;
       for await (const version of oldest ? earlierVersions(oldest, signal) : []) {
         yield withVersions([version]);
         if (versions.length === VERSIONS_MAX) break;
       }
-      for await (const news of watch({ key, from: position.next }, position, signal)) {
-        // The version that the key had at the compaction has no event any more.
-        const isCompacted = news.position.compactRevision !== position.compactRevision;
-        const kept = isCompacted ? await readKey(key, news.position.next, signal) : undefined;
-        position = news.position;
-        yield withVersions([kept?.found, ...news.events]);
+      for await (const update of watch({ key, from: position.next }, position, signal)) {
+        // The version that the key had at the compaction has no event any more, so it is read.
+        const isCompacted = update.position.compactRevision !== position.compactRevision;
+        const atCompaction = isCompacted ? await readKey(key, update.position.next, signal) : undefined;
+        position = update.position;
+        yield withVersions([atCompaction?.found, ...update.events]);
       }
     },
   };
 }
 
-/** Follows the newest changes of a prefix. @param itemOf Returns `undefined` for an event that doesn't concern the list. */
+/**
+ * Follows the newest changes under a prefix.
+ *
+ * @param toItem Returns `undefined` for an event that doesn't concern the list.
+ */
 export function changeList<Item extends { readonly revision: number }>(
   request: Omit<WatchRequest, "isPrefix">,
-  itemOf: (event: KeyEvent) => Item | "noise" | undefined,
+  toItem: (event: KeyEvent) => Item | "noise" | undefined,
 ): Source<ChangeList<Item>> {
   return {
     needs: "watches",
@@ -129,9 +130,9 @@ export function changeList<Item extends { readonly revision: number }>(
         list,
         signal,
       )) {
-        const judged = events.map(itemOf);
-        const added = judged.filter((item): item is Item => item !== undefined && item !== "noise");
-        const noiseCount = list.noiseCount + judged.filter((item) => item === "noise").length;
+        const classified = events.map(toItem);
+        const added = classified.filter((item): item is Item => item !== undefined && item !== "noise");
+        const noiseCount = list.noiseCount + classified.filter((item) => item === "noise").length;
         list = {
           ...list,
           ...position,
@@ -144,21 +145,25 @@ export function changeList<Item extends { readonly revision: number }>(
   };
 }
 
-function startAt(next: number): Position {
-  return { next, compactRevision: undefined };
+function startAt(nextRevision: number): WatchPosition {
+  return { next: nextRevision, compactRevision: undefined };
 }
 
-/** After a restore the store may be behind what the page has seen, and that past no longer holds. */
-function isResumable<T extends Position>(last: T | undefined, revision: number): last is T {
+/** Whether a watch can resume at its last position. After a restore the store may be behind that position, and the changes shown so far no longer apply. */
+function isResumable<T extends WatchPosition>(last: T | undefined, revision: number): last is T {
   return last !== undefined && last.next <= revision + 1;
 }
 
-/** Yields events, oldest first, until it is aborted. @throws {RefusedError | NoAnswerError} The watch has ended. */
+/**
+ * Yields events, oldest first, until it is aborted.
+ *
+ * @throws {RefusedError | NoResponseError} The watch has ended.
+ */
 async function* watch(
   request: WatchRequest,
-  { compactRevision }: Pick<Position, "compactRevision">,
+  { compactRevision }: Pick<WatchPosition, "compactRevision">,
   signal: AbortSignal,
-): AsyncGenerator<{ readonly events: readonly KeyEvent[]; readonly position: Position }, void> {
+): AsyncGenerator<{ readonly events: readonly KeyEvent[]; readonly position: WatchPosition }, void> {
   const key = keyOfText(request.key);
   const create_request = {
     key: base64Of(key.length === 0 ? ZERO : key),
@@ -169,7 +174,7 @@ async function* watch(
     progress_notify: true,
     fragment: true,
   };
-  const answers = stream<WatchJson>(
+  const responses = stream<WatchJson>(
     "watch",
     { create_request },
     {
@@ -177,29 +182,29 @@ async function* watch(
       needsLeader: true,
     },
   );
-  let position: Position = { ...startAt(request.from), compactRevision };
-  let end: WatchJson = {};
-  for await (const answer of answers) {
-    end = answer;
-    if (answer.canceled === true) break;
-    const events = (answer.events ?? []).map(({ type, kv, prev_kv }) => ({
+  let position: WatchPosition = { ...startAt(request.from), compactRevision };
+  let lastResponse: WatchJson = {};
+  for await (const response of responses) {
+    lastResponse = response;
+    if (response.canceled === true) break;
+    const events = (response.events ?? []).map(({ type, kv, prev_kv }) => ({
       ...versionOf(kv, type === "DELETE"),
       previous: prev_kv && versionOf(prev_kv, false).value,
     }));
     const newest = events.at(-1);
     if (newest !== undefined)
-      position = { ...position, next: newest.revision + (answer.fragment === true ? 0 : 1) };
-    else if (answer.created !== true)
+      position = { ...position, next: newest.revision + (response.fragment === true ? 0 : 1) };
+    else if (response.created !== true)
       position = {
         ...position,
-        next: Math.max(position.next, Number(answer.header?.revision ?? 0) + 1),
+        next: Math.max(position.next, Number(response.header?.revision ?? 0) + 1),
       };
     yield { events, position };
   }
-  if (end.compact_revision === undefined)
-    throw end.cancel_reason === undefined
+  if (lastResponse.compact_revision === undefined)
+    throw lastResponse.cancel_reason === undefined
       ? new NoAnswerError("has ended the watch")
-      : RefusedError.ofReason(end.cancel_reason);
-  const from = Number(end.compact_revision);
+      : RefusedError.ofReason(lastResponse.cancel_reason);
+  const from = Number(lastResponse.compact_revision);
   yield* watch({ ...request, from }, { compactRevision: from }, signal);
 }

@@ -17,7 +17,7 @@ export function useRightsSource(): Live<Rights> {
   return useLive(RIGHTS, [session.user]);
 }
 
-/** Waits for the user's rights. Rights that are out of date will do, because the members check each request. */
+/** Renders its children once the user's rights are loaded. Stale rights will do, because the members check each request. */
 export function WithRights({
   children,
 }: {
@@ -31,23 +31,23 @@ export function WithRights({
   );
 }
 
-/** Shows its children if the user may read all of a range. Otherwise it asks for nothing, and offers what the user may read. */
+/** Shows its children if the user may read all of a range. Otherwise it sends no request, and lists the ranges that the user may read. */
 export function IfReadable({
   range,
-  placeOf = (prefix) => ({ view: "keys", prefix }),
+  placeOf: routeForPrefix = (prefix) => ({ view: "keys", prefix }),
   children,
 }: {
   readonly range: KeyRange;
-  /** Where the offer of a prefix leads. Default: to its keys. */
+  /** Returns the route to which a listed prefix links. Default: its keys. */
   readonly placeOf?: (prefix: string) => Place;
   readonly children: ComponentChildren;
 }): VNode {
-  const offerOf = (named: NamedRange): ComponentChildren => {
-    const label = keyLabel(named.name);
-    if (named.kind === "range")
-      return `the keys from ${label}${named.end === undefined ? " on" : ` to before ${keyLabel(named.end)}`}, each by its name`;
+  const renderRange = (namedRange: NamedRange): ComponentChildren => {
+    const label = keyLabel(namedRange.name);
+    if (namedRange.kind === "range")
+      return `the keys from ${label}${namedRange.end === undefined ? " on" : ` to before ${keyLabel(namedRange.end)}`}, each by its name`;
     return (
-      <a href={linkTo(named.kind === "key" ? { view: "keys", key: named.name } : placeOf(named.name))}>
+      <a href={linkTo(namedRange.kind === "key" ? { view: "keys", key: namedRange.name } : routeForPrefix(namedRange.name))}>
         {label}
       </a>
     );
@@ -61,8 +61,8 @@ export function IfReadable({
           <>
             <p>Your roles may read only:</p>
             <ul>
-              {namedRanges(granted).map((named) => (
-                <li>{offerOf(named)}</li>
+              {namedRanges(granted).map((namedRange) => (
+                <li>{renderRange(namedRange)}</li>
               ))}
             </ul>
           </>

@@ -1,4 +1,4 @@
-// What the views "Watch" and "Kubernetes" share.
+// The components that the views "Watch" and "Kubernetes" share.
 import type { ComponentChildren, VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import { readRevisionAt } from "../gateway/cluster";
@@ -8,31 +8,31 @@ import { polled, useLive } from "../loading";
 import { adjustTo, usePlace } from "../place";
 import { Loaded } from "./loaded";
 
-/** Finds the revision at which a list of changes begins, and puts it into the address. So a link or the back button gives the same list. */
+/** Finds the revision at which a list of changes begins, and puts it into the URL. So a link or the back button gives the same list. */
 export function FromRevision({
   prefix,
   agoMs,
   children,
 }: {
   readonly prefix: string;
-  /** 0: from now on. `Infinity`: from the beginning of the history. */
+  /** How far back the list begins. 0 means now, and `Infinity` the beginning of the history. */
   readonly agoMs: number;
   readonly children: (from: number) => ComponentChildren;
 }): ComponentChildren {
   const { from } = usePlace();
   if (agoMs === Infinity) return children(1);
-  return from === undefined ? <StartSearch prefix={prefix} agoMs={agoMs} /> : children(from);
+  return from === undefined ? <StartRevisionSearch prefix={prefix} agoMs={agoMs} /> : children(from);
 }
 
-function StartSearch({ prefix, agoMs }: { readonly prefix: string; readonly agoMs: number }): VNode {
-  const place = usePlace();
+function StartRevisionSearch({ prefix, agoMs }: { readonly prefix: string; readonly agoMs: number }): VNode {
+  const route = usePlace();
   const search = async (signal: AbortSignal): Promise<number> => {
     const revision = await readRevision(prefix, signal);
     return agoMs === 0 ? revision + 1 : readRevisionAt(agoMs, revision, signal);
   };
   const live = useLive(polled(search, {}), [prefix, agoMs]);
   useEffect(() => {
-    if (live.value !== undefined) adjustTo({ ...place, from: live.value });
+    if (live.value !== undefined) adjustTo({ ...route, from: live.value });
   }, [live.value]);
   return (
     <Loaded live={live} to="watch">
@@ -41,7 +41,7 @@ function StartSearch({ prefix, agoMs }: { readonly prefix: string; readonly agoM
   );
 }
 
-/** Says what a list of changes lacks. */
+/** Tells the user which changes a list may be missing. */
 export function ListNotes({ items, compactRevision }: ChangeList<unknown>): VNode {
   return (
     <>

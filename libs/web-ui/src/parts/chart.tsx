@@ -10,12 +10,12 @@ export type { Line };
 
 export interface ChartProps {
   readonly title: string;
-  /** Consecutive seconds since 1970. */
+  /** The x-axis: consecutive Unix times in seconds. */
   readonly times: readonly number[];
   readonly lines: readonly Line[];
   readonly scale: ChartScale;
   readonly events: readonly ClusterEvent[];
-  /** The second whose values are shown. */
+  /** The selected second, whose values are shown in a tooltip. */
   readonly chosen: number | undefined;
   readonly choose: (time: number | undefined) => void;
 }
@@ -30,29 +30,29 @@ const SECONDS_BY_KEY: Readonly<Record<string, number>> = {
   Home: -Infinity,
   End: Infinity,
 };
-/** The events of this part of the width, on each side of the pointer, are named. */
-const NEAR_PART = 0.015;
-const NAMED_EVENTS_MAX = 3;
+/** The tooltip lists the events within this fraction of the chart's width, on each side of the pointer. */
+const NEARBY_FRACTION = 0.015;
+const TOOLTIP_EVENTS_MAX = 3;
 
 /** A chart whose values are read by pointer, finger or arrow keys. To a screen reader it is a slider over time. */
-export function Chart({ title, times, lines, scale, events, chosen, choose }: ChartProps): VNode {
+export function Chart({ title, times, lines, scale, events, chosen: selectedTime, choose: onSelect }: ChartProps): VNode {
   const first = times[0]!;
   const last = times.at(-1)!;
-  const within = (time: number): number => Math.min(last, Math.max(first, Math.round(time)));
-  const time = within(chosen ?? last);
-  const marks = events.filter((event) => event.time / 1000 >= first);
-  const near = marks
-    .filter((event) => Math.abs(within(event.time / 1000) - time) <= Math.max(1, NEAR_PART * times.length))
-    .slice(-NAMED_EVENTS_MAX);
-  const { box, plot } = usePlot({ times, lines, scale, marks, chosen: chosen && time });
-  const point = ({ clientX }: PointerEvent): void => choose(within(plot.current!.timeAt(clientX)));
-  const step = (event: KeyboardEvent): void => {
-    if (event.key === "Escape") return choose(undefined);
+  const clampTime = (time: number): number => Math.min(last, Math.max(first, Math.round(time)));
+  const time = clampTime(selectedTime ?? last);
+  const markers = events.filter((event) => event.time / 1000 >= first);
+  const nearbyEvents = markers
+    .filter((event) => Math.abs(clampTime(event.time / 1000) - time) <= Math.max(1, NEARBY_FRACTION * times.length))
+    .slice(-TOOLTIP_EVENTS_MAX);
+  const { box: container, plot } = usePlot({ times, lines, scale, marks: markers, chosen: selectedTime && time });
+  const onPointer = ({ clientX }: PointerEvent): void => onSelect(clampTime(plot.current!.timeAt(clientX)));
+  const onKey = (event: KeyboardEvent): void => {
+    if (event.key === "Escape") return onSelect(undefined);
     if (!Object.hasOwn(SECONDS_BY_KEY, event.key)) return;
     event.preventDefault();
-    choose(within(time + SECONDS_BY_KEY[event.key]!));
+    onSelect(clampTime(time + SECONDS_BY_KEY[event.key]!));
   };
-  const spoken = lines.map((line) => `${line.name} ${valueText(line, time - first)}`);
+  const screenReaderValues = lines.map((line) => `${line.name} ${valueText(line, time - first)}`);
   const x = plot.current?.placeOf(time) ?? 0;
   return (
     <Card title={title} aside={scale.isLogarithmic && "log scale"}>
@@ -67,17 +67,17 @@ export function Chart({ title, times, lines, scale, events, chosen, choose }: Ch
         aria-valuemin={first}
         aria-valuemax={last}
         aria-valuenow={time}
-        aria-valuetext={[clockText(1000 * time), ...spoken, ...near.map(({ text }) => text)].join(", ")}
-        onPointerDown={point}
-        onPointerMove={point}
-        // A finger hides the chart, so the values stay when it is lifted.
-        onPointerLeave={({ pointerType }) => pointerType === "mouse" && choose(undefined)}
-        onPointerCancel={() => choose(undefined)}
-        onKeyDown={step}
-        onBlur={() => choose(undefined)}
+        aria-valuetext={[clockText(1000 * time), ...screenReaderValues, ...nearbyEvents.map(({ text }) => text)].join(", ")}
+        onPointerDown={onPointer}
+        onPointerMove={onPointer}
+        // A finger covers the chart, so on a touch screen the tooltip stays after it is lifted.
+        onPointerLeave={({ pointerType }) => pointerType === "mouse" && onSelect(undefined)}
+        onPointerCancel={() => onSelect(undefined)}
+        onKeyDown={onKey}
+        onBlur={() => onSelect(undefined)}
       >
-        <div ref={box} />
-        {chosen !== undefined && (
+        <div ref={container} />
+        {selectedTime !== undefined && (
           <div
             class="tip legend"
             style={
@@ -85,7 +85,7 @@ export function Chart({ title, times, lines, scale, events, chosen, choose }: Ch
             }
           >
             <b>{clockText(1000 * time)}</b> <Values lines={lines} at={time - first} />
-            {near.map(({ text, level }) => (
+            {nearbyEvents.map(({ text, level }) => (
               <p class={level}>{text}</p>
             ))}
           </div>
@@ -95,33 +95,34 @@ export function Chart({ title, times, lines, scale, events, chosen, choose }: Ch
   );
 }
 
-function Values({ lines, at }: { readonly lines: readonly Line[]; readonly at: number }): VNode {
+function Values({ lines, at: index }: { readonly lines: readonly Line[]; readonly at: number }): VNode {
   return (
     <>
       {lines.map((line) => (
         <span style={{ "--tone": `var(${line.colour})` }}>
-          {line.name} <b>{valueText(line, at)}</b>{" "}
+          {line.name} <b>{valueText(line, index)}</b>{" "}
         </span>
       ))}
     </>
   );
 }
 
-function valueText({ values }: Line, at: number): string {
-  const value = values[at];
+function valueText({ values }: Line, index: number): string {
+  const value = values[index];
   return typeof value === "number" ? numberText(value) : "–";
 }
 
-function usePlot(picture: Picture): {
+function usePlot(data: Picture): {
   box: { current: HTMLDivElement | null };
   plot: { current: Plot | undefined };
 } {
-  const box = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const plot = useRef<Plot | undefined>(undefined);
   useLayoutEffect(() => {
-    const made = (plot.current = new Plot(box.current!, picture));
-    return () => made.close();
+    const created = new Plot(container.current!, data);
+    plot.current = created;
+    return () => created.close();
   }, []);
-  useLayoutEffect(() => plot.current!.show(picture));
-  return { box, plot };
+  useLayoutEffect(() => plot.current!.show(data));
+  return { box: container, plot };
 }

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { logarithmicScale, scaleFor } from "../values/chart-scale";
 import { Chart, type Line } from "./chart";
 
-/** Some gateways have not reported the newest seconds yet. */
+/** How many of the newest seconds are left out, because some gateways have not reported them yet. */
 const INCOMPLETE_SECONDS = 2;
 
 export function Charts({
@@ -17,20 +17,20 @@ export function Charts({
   readonly events: readonly ClusterEvent[];
 }): VNode {
   // Both charts show the values of the same second.
-  const [chosen, choose] = useState<number>();
+  const [selectedTime, setSelectedTime] = useState<number>();
   const byAge = new Map(seconds.map((second) => [second.secondsAgo, second]));
   const oldest = 60 * Math.ceil((seconds.at(-1)?.secondsAgo ?? 1) / 60);
-  const ages = Array.from({ length: oldest - INCOMPLETE_SECONDS + 1 }, (_, at) => oldest - at);
+  const ages = Array.from({ length: oldest - INCOMPLETE_SECONDS + 1 }, (_, index) => oldest - index);
   const times = ages.map((age) => Math.floor(time / 1000) - age);
   const line = (
     name: string,
     colour: string,
-    idle: 0 | null,
+    idleValue: 0 | null,
     valueOf: (second: Second) => number | null,
   ): Line => ({
     name,
     colour,
-    values: ages.map((age) => (byAge.has(age) ? valueOf(byAge.get(age)!) : idle)),
+    values: ages.map((age) => (byAge.has(age) ? valueOf(byAge.get(age)!) : idleValue)),
   });
   const requests = [
     line("reads", "--blue", 0, (second) => outcomesOf(second).reads),
@@ -43,7 +43,7 @@ export function Charts({
     line("max", "--faint", null, ({ longestMs }) => longestMs),
   ];
   const longestMs = seconds.reduce((longest, second) => Math.max(longest, second.longestMs), 10);
-  const shared = { times, events, chosen, choose };
+  const shared = { times, events, chosen: selectedTime, choose: setSelectedTime };
   return (
     <div class="columns">
       <Chart

@@ -8,17 +8,17 @@ const CONFIRMATION_MS = 1500;
 export function useCopy(): { readonly copy: (text: string) => void; readonly isCopied: boolean } {
   const [isCopied, setCopied] = useState(false);
   const copy = (text: string): void => {
-    const fill = (event: ClipboardEvent): void => {
+    const fillClipboard = (event: ClipboardEvent): void => {
       event.preventDefault();
       event.clipboardData?.setData("text/plain", text);
     };
-    document.addEventListener("copy", fill);
+    document.addEventListener("copy", fillClipboard);
     // Safari sends the event only while something is selected.
     getSelection()?.selectAllChildren(document.querySelector("header h1")!);
     // oxlint-disable-next-line typescript/no-deprecated -- `navigator.clipboard` needs TLS or localhost, and many clusters have neither.
     setCopied(document.execCommand("copy"));
     getSelection()?.removeAllRanges();
-    document.removeEventListener("copy", fill);
+    document.removeEventListener("copy", fillClipboard);
     window.setTimeout(() => setCopied(false), CONFIRMATION_MS);
   };
   return { copy, isCopied };
@@ -44,7 +44,7 @@ export function Command({ text }: { readonly text: string }): VNode {
   );
 }
 
-/** Advice whose commands can be copied. */
+/** Shows a text of advice, with a copy button beside each command in it. */
 export function Advice({ text }: { readonly text: string }): ComponentChildren {
-  return commandParts(text).map((part, at) => (at % 2 === 0 ? part : <Command text={part} />));
+  return commandParts(text).map((part, index) => (index % 2 === 0 ? part : <Command text={part} />));
 }

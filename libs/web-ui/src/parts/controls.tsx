@@ -1,15 +1,15 @@
-// The controls by which a user changes what a view shows. Each keeps its element while the address changes, and so keeps the focus.
+// The controls by which a user changes what a view shows. Each keeps its DOM element while the URL changes, and so keeps the focus.
 import type { ComponentChildren, VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { goTo, usePlace } from "../place";
 import { pageStarts, withPageStarts } from "../values/place-text";
 
-/** Returns a handler that passes on the fields of a form, in place of sending them. */
-export function submitted(take: (field: (name: string) => string) => void): (event: SubmitEvent) => void {
+/** Returns a submit handler that passes the form's fields to a callback, instead of sending them. */
+export function submitted(onSubmit: (field: (name: string) => string) => void): (event: SubmitEvent) => void {
   return (event) => {
     event.preventDefault();
     const data = new FormData(event.target as HTMLFormElement, event.submitter);
-    take((name) => data.get(name) as string);
+    onSubmit((name) => data.get(name) as string);
   };
 }
 
@@ -76,31 +76,31 @@ export function Toggle({
   );
 }
 
-/** Turns the pages of a list. It stands above the list, so that a keyboard reaches it at once. */
+/** The Previous and Next buttons of a paginated list. They stand above the list, so that a keyboard reaches them at once. */
 export function Pager({
   list,
-  things,
+  things: itemsLabel,
   next,
 }: {
-  /** The name of the list in the address. */
+  /** The list's name in the URL. */
   readonly list: string;
-  /** What the list has, such as "keys". */
+  /** What the list contains, such as "keys". */
   readonly things: string;
   /** Where the next page begins, if there is one. */
   readonly next: string | undefined;
 }): VNode | null {
-  const place = usePlace();
-  const starts = pageStarts(place, list);
+  const route = usePlace();
+  const starts = pageStarts(route, list);
   const wasNeeded = useRef(false);
   wasNeeded.current ||= starts.length > 0 || next !== undefined;
   if (!wasNeeded.current) return null;
-  const button = (word: string, to: readonly string[] | undefined): VNode => (
+  const button = (label: string, targetStarts: readonly string[] | undefined): VNode => (
     <button
-      aria-label={`${word} ${things}`}
-      aria-disabled={!to}
-      onClick={() => to && goTo(withPageStarts(place, list, to))}
+      aria-label={`${label} ${itemsLabel}`}
+      aria-disabled={!targetStarts}
+      onClick={() => targetStarts && goTo(withPageStarts(route, list, targetStarts))}
     >
-      {word}
+      {label}
     </button>
   );
   return (
@@ -112,12 +112,12 @@ export function Pager({
   );
 }
 
-/** The heading of what the user has just opened. It takes the focus, which also brings it onto a small screen. */
+/** The heading of the details that the user has just opened. It takes the focus, which also scrolls it into view on a small screen. */
 export function OpenedHeading({ children }: { readonly children: ComponentChildren }): VNode {
   const heading = useRef<HTMLHeadingElement>(null);
   useLayoutEffect(() => {
     heading.current!.focus({ preventScroll: true });
-    // Its card is still empty, so the browser's own scrolling would leave the content below the screen.
+    // The card is still empty, so the browser's own scrolling would leave its content below the screen.
     const { top } = heading.current!.getBoundingClientRect();
     if (top < 0 || top > innerHeight / 2) heading.current!.closest("section")!.scrollIntoView();
   }, []);
@@ -128,7 +128,7 @@ export function OpenedHeading({ children }: { readonly children: ComponentChildr
   );
 }
 
-/** Returns the focus to the entry of the list whose details are open. */
+/** A button that returns the focus to the list entry whose details are open. */
 export function BackToList(): VNode {
   const back = (): void =>
     (

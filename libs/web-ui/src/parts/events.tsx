@@ -12,16 +12,20 @@ export function useEvents(): Live<readonly ClusterEvent[]> {
   return useLive(EVENTS, []);
 }
 
-/** @param props `events` has the newest first. */
+/**
+ * Lists timeline events, grouped by day. `events` must be sorted newest first.
+ *
+ * @param props `events` has the newest first.
+ */
 export function Events({ events }: { readonly events: readonly ClusterEvent[] }): VNode {
   const days = [...Map.groupBy(events, ({ time }) => dayText(time))];
   return (
     <>
-      {days.map(([day, same]) => (
+      {days.map(([day, dayEvents]) => (
         <div key={day} class="events">
           <h3>{day === dayText(Date.now()) ? "Today" : day}</h3>
           <ol>
-            {same.map(({ id, time, level, text }) => (
+            {dayEvents.map(({ id, time, level, text }) => (
               <li key={id} class={level}>
                 <time dateTime={new Date(time).toISOString()}>{clockText(time)}</time>{" "}
                 <span class="mark">{level === "warning" && <Sign tone="warning" />}</span>

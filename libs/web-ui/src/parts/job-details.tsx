@@ -11,14 +11,14 @@ import { Loaded, WriteButton, WriteFailure } from "./loaded";
 import { Time } from "./times";
 import { Value } from "./value";
 
-const EVERY_MS = 2000;
+const POLL_MS = 2000;
 const UNITS_MS: Readonly<Record<string, number>> = {
   minutes: 60_000,
   seconds: 1000,
   hours: 3_600_000,
   days: 86_400_000,
 };
-/** A larger number in the field is a typing mistake in any unit. */
+/** The largest delay that can be entered. A larger number is a typing mistake in any unit. */
 const DELAY_MAX = 100_000;
 
 /** One job of a queue, and what an operator can do with it. */
@@ -33,7 +33,7 @@ export function JobDetails({
 }): VNode {
   const load = async (signal: AbortSignal): Promise<JobRecord | "absent"> =>
     (await queueNamed(queue, signal).get(id)) ?? "absent";
-  const live = useLive(polled(load, { everyMs: EVERY_MS }), [queue, id]);
+  const live = useLive(polled(load, { everyMs: POLL_MS }), [queue, id]);
   const write = useWrite();
   return (
     <div class="opened">
@@ -47,7 +47,7 @@ export function JobDetails({
               <p>The queue has no such job. It may have been finished or cancelled.</p>
             ) : (
               <>
-                <JobFacts job={job} />
+                <JobSummary job={job} />
                 {isEditing && <JobActions queue={queue} job={job} write={write} />}
                 <Value value={job.value} context={{ key: "" }} fileName={job.id} />
                 {job.stack !== undefined && (
@@ -65,7 +65,7 @@ export function JobDetails({
   );
 }
 
-function JobFacts({ job: { state, attempts, dueTime, time, reason } }: { readonly job: JobRecord }): VNode {
+function JobSummary({ job: { state, attempts, dueTime, time, reason } }: { readonly job: JobRecord }): VNode {
   return (
     <p>
       This job is <b>{state}</b>

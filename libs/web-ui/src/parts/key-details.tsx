@@ -19,9 +19,9 @@ import { useRevisionTimes } from "./revision-times";
 import { WrittenAt } from "./times";
 import { Differences, Value } from "./value";
 
-const LEASE_EVERY_MS = 2000;
+const LEASE_POLL_MS = 2000;
 
-/** A key's value, lease and history. All of them follow its changes. */
+/** Shows a key's value, lease and history, and keeps them up to date. */
 export function KeyDetails({
   name,
   isEditing,
@@ -29,11 +29,11 @@ export function KeyDetails({
   readonly name: string;
   readonly isEditing: boolean;
 }): VNode {
-  const place = usePlace();
-  const { whole = false, revision } = place;
+  const route = usePlace();
+  const { whole: wantsFullHistory = false, revision } = route;
   const [showSecrets, setShowSecrets] = useState(false);
-  const live = useLive(keyHistory(name, whole), [name, whole]);
-  const word = shellWord(name);
+  const live = useLive(keyHistory(name, wantsFullHistory), [name, wantsFullHistory]);
+  const quotedKey = shellWord(name);
   const versions = live.value?.versions ?? [];
   const newest = versions.find(({ value }) => value !== undefined)?.value;
   const isSecret = useMemo(
@@ -55,9 +55,9 @@ export function KeyDetails({
               <>
                 {history.current?.lease !== undefined && <LeaseLine id={history.current.lease} />}
                 {history.current ? (
-                  <WholeVersion version={history.current} showSecrets={showSecrets} />
+                  <VersionValue version={history.current} showSecrets={showSecrets} />
                 ) : (
-                  <Absence {...history} />
+                  <MissingKeyNotice {...history} />
                 )}
                 {isEditing && <KeyEditor name={name} history={history} isHidden={isSecret && !showSecrets} />}
               </>
@@ -72,15 +72,15 @@ export function KeyDetails({
           {(history) => <History history={history} showSecrets={showSecrets} />}
         </Loaded>
       </Card>
-      {live.value && word !== undefined && (
+      {live.value && quotedKey !== undefined && (
         <Card title="In a terminal">
           {[
-            live.value.current ? `get ${word}` : `undelete ${word}`,
-            `history ${word}`,
-            `audit --key ${word}`,
-          ].map((words) => (
+            live.value.current ? `get ${quotedKey}` : `undelete ${quotedKey}`,
+            `history ${quotedKey}`,
+            `audit --key ${quotedKey}`,
+          ].map((args) => (
             <p>
-              <Command text={`quorate ${words}`} />
+              <Command text={`quorate ${args}`} />
             </p>
           ))}
         </Card>
@@ -89,7 +89,7 @@ export function KeyDetails({
   );
 }
 
-function WholeVersion({
+function VersionValue({
   version,
   showSecrets,
 }: {
@@ -109,7 +109,7 @@ function EarlierVersion({
   readonly revision: number;
   readonly showSecrets: boolean;
 }): VNode {
-  const place = usePlace();
+  const route = usePlace();
   const live = useLive(
     polled((signal) => readVersion(name, revision, signal), { needs: "gateway" }),
     [name, revision],
@@ -118,28 +118,28 @@ function EarlierVersion({
     <>
       <p class="notice">
         This is the key at revision {revision}.{" "}
-        <a href={linkTo({ ...place, revision: undefined })}>Show the current value</a>
+        <a href={linkTo({ ...route, revision: undefined })}>Show the current value</a>
       </p>
       <Loaded live={live} to="read this version">
-        {(found) => {
-          if (found === "absent") return <p>The key didn't exist then.</p>;
-          if (found === "unknown")
+        {(version) => {
+          if (version === "absent") return <p>The key didn't exist then.</p>;
+          if (version === "unknown")
             return <p>The store doesn't have this revision: it was compacted, or is not written yet.</p>;
-          return <WholeVersion version={found} showSecrets={showSecrets} />;
+          return <VersionValue version={version} showSecrets={showSecrets} />;
         }}
       </Loaded>
     </>
   );
 }
 
-function Absence({ versions }: KeyHistory): VNode {
+function MissingKeyNotice({ versions }: KeyHistory): VNode {
   const [newest] = versions;
   const deletion = newest?.value === undefined ? newest : undefined;
-  const isKept = versions.some(({ value }) => value !== undefined);
+  const hasEarlierValue = versions.some(({ value }) => value !== undefined);
   return (
     <p>
       This key doesn't exist{deletion && `: it was deleted at revision ${deletion.revision}`}.{" "}
-      {isKept ? (
+      {hasEarlierValue ? (
         <>
           To bring it back, tick "Allow editing", or run <code>quorate undelete KEY --yes</code>.
         </>
@@ -155,7 +155,7 @@ function Absence({ versions }: KeyHistory): VNode {
 
 function LeaseLine({ id }: { readonly id: string }): VNode {
   const live = useLive(
-    polled((signal) => readLease(id, false, signal), { everyMs: LEASE_EVERY_MS }),
+    polled((signal) => readLease(id, false, signal), { everyMs: LEASE_POLL_MS }),
     [id],
   );
   return (
@@ -178,33 +178,33 @@ function History({
   readonly showSecrets: boolean;
 }): VNode {
   const { versions, compactRevision, isWhole } = history;
-  const place = usePlace();
+  const route = usePlace();
   const times = useRevisionTimes(versions.map(({ revision }) => revision));
-  const expanded = place.expanded ?? versions.slice(0, 1).map(({ revision }) => `${revision}`);
+  const expanded = route.expanded ?? versions.slice(0, 1).map(({ revision }) => `${revision}`);
   const newest = versions.find(({ value }) => value !== undefined)?.value;
   const isObject = useMemo(() => newest !== undefined && "object" in decodeValue(newest), [newest]);
   return (
     <>
       {isObject && (
-        <Toggle isOn={place.noise === true} set={(noise) => adjustTo({ ...place, noise })}>
+        <Toggle isOn={route.noise === true} set={(noise) => adjustTo({ ...route, noise })}>
           Show noise: status and managedFields
         </Toggle>
       )}
-      {versions.map((version, at) => (
+      {versions.map((version, index) => (
         <div key={version.revision} class="change">
           <button
             aria-expanded={expanded.includes(`${version.revision}`)}
-            onClick={() => adjustTo({ ...place, expanded: toggled(expanded, `${version.revision}`) })}
+            onClick={() => adjustTo({ ...route, expanded: toggled(expanded, `${version.revision}`) })}
           >
             <ChangeTitle version={version} time={times.get(version.revision)} />
           </button>
           {expanded.includes(`${version.revision}`) && (
             <Change
               version={version}
-              older={versions[at + 1]}
+              older={versions[index + 1]}
               options={{
                 showSecrets,
-                showNoise: place.noise,
+                showNoise: route.noise,
                 earliest: times.get(version.revision)?.earliest,
               }}
             />
@@ -220,7 +220,7 @@ function History({
           <code>quorate history KEY</code> shows older versions.
         </p>
       ) : (
-        !isWhole && <button onClick={() => goTo({ ...place, whole: true })}>Look further back</button>
+        !isWhole && <button onClick={() => goTo({ ...route, whole: true })}>Look further back</button>
       )}
     </>
   );
@@ -233,7 +233,8 @@ function ChangeTitle({
   readonly version: Version;
   readonly time: RevisionTime | undefined;
 }): VNode {
-  const what = version.value === undefined ? "deleted" : version.version === 1 ? "created" : "changed";
+  const putAction = version.version === 1 ? "created" : "changed";
+  const action = version.value === undefined ? "deleted" : putAction;
   return (
     <>
       <span>
@@ -242,7 +243,7 @@ function ChangeTitle({
             <WrittenAt {...time} />{" "}
           </span>
         )}
-        Revision {version.revision}: {what}
+        Revision {version.revision}: {action}
       </span>{" "}
       {version.value && (
         <small>
@@ -253,7 +254,11 @@ function ChangeTitle({
   );
 }
 
-/** @param props `older` is the next version in the list. Compacted ones may lie between the two. */
+/**
+ * Shows what a version has changed. `older` is the next version in the list, and compacted ones may lie between the two.
+ *
+ * @param props `older` is the next version in the list. Compacted ones may lie between the two.
+ */
 function Change({
   version,
   older,
@@ -263,14 +268,14 @@ function Change({
   readonly older: Version | undefined;
   readonly options: CompareOptions;
 }): VNode {
-  const place = usePlace();
+  const route = usePlace();
   const { key, value } = version;
   const before = older?.version === version.version - 1 ? older.value : undefined;
   const comparison = useMemo(() => {
     const compared = before && value && compareValues(key, before, value, options);
     return compared && { writer: compared.writer, lines: comparisonLines(compared) };
   }, [before, value, options.showSecrets, options.showNoise, options.earliest]);
-  const shown = value ? version : older?.value && older;
+  const linkedVersion = value ? version : older?.value && older;
   return (
     <div class="loaded">
       {comparison?.writer !== undefined && <p class="quiet">Written by {keyLabel(comparison.writer)}</p>}
@@ -278,9 +283,9 @@ function Change({
       {value && version.version > 1 && !before && (
         <p class="quiet">The version before this one is not known.</p>
       )}
-      {shown && (
+      {linkedVersion && (
         <p>
-          <a href={linkTo({ ...place, revision: shown.revision })}>
+          <a href={linkTo({ ...route, revision: linkedVersion.revision })}>
             {value ? "Show this version whole" : "Show the deleted version"}
           </a>
         </p>

@@ -26,15 +26,15 @@ export function KeyEditor({
 }): VNode {
   const [draft, setDraft] = useState<Draft>();
   const write = useWrite();
-  const box = useFocusAfterSwitch(draft !== undefined);
-  const change = (seen: Version | undefined, value: Uint8Array | undefined): void =>
+  const container = useFocusAfterSwitch(draft !== undefined);
+  const change = (baseVersion: Version | undefined, value: Uint8Array | undefined): void =>
     write.submit(async () => {
-      await changeKey(name, seen, value);
+      await changeKey(name, baseVersion, value);
       setDraft(undefined);
     });
-  const edit = (next: Draft | undefined): void => {
+  const edit = (nextDraft: Draft | undefined): void => {
     write.dismiss();
-    setDraft(next);
+    setDraft(nextDraft);
   };
   const remove = (): void => {
     if (confirm(`Delete ${keyLabel(name)}?`)) change(current, undefined);
@@ -44,7 +44,7 @@ export function KeyEditor({
   const isEditable = text !== undefined && !text.includes("\r") && !isHidden;
   const deleted = current ? undefined : versions.find(({ value }) => value !== undefined);
   return (
-    <div ref={box} class="loaded">
+    <div ref={container} class="loaded">
       {draft ? (
         <form onSubmit={submitted(() => change(draft.seen, new TextEncoder().encode(draft.text)))}>
           <textarea
@@ -83,13 +83,13 @@ export function KeyEditor({
   );
 }
 
-/** The form and the buttons replace each other, and the focus would be lost with the one that goes. */
+/** Moves the focus when the form and the buttons replace each other. It would otherwise be lost with the removed element. */
 function useFocusAfterSwitch(isOpen: boolean): { current: HTMLDivElement | null } {
-  const box = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const wasOpen = useRef(isOpen);
   useLayoutEffect(() => {
-    if (wasOpen.current !== isOpen) box.current!.querySelector<HTMLElement>("textarea, button")?.focus();
+    if (wasOpen.current !== isOpen) container.current!.querySelector<HTMLElement>("textarea, button")?.focus();
     wasOpen.current = isOpen;
   }, [isOpen]);
-  return box;
+  return container;
 }

@@ -8,14 +8,14 @@ import { linkTo, openFolders, pageStarts, placeOfKey, toggled, type Place } from
 import { Pager } from "./controls";
 import { Loaded } from "./loaded";
 
-const EVERY_MS = 15_000;
+const POLL_MS = 15_000;
 
-/** One level of the tree, a page at a time. Deeper levels are read when they are opened. */
+/** Shows one level of the key tree, a page at a time. Deeper levels are read when they are expanded. */
 export function KeyTree({ prefix }: { readonly prefix: string }): VNode {
-  const place = usePlace();
-  const from = pageStarts(place, prefix).at(-1) ?? "";
+  const route = usePlace();
+  const from = pageStarts(route, prefix).at(-1) ?? "";
   const usage = useLive(
-    polled((signal) => readUsage(prefix, from, signal), { everyMs: EVERY_MS }),
+    polled((signal) => readUsage(prefix, from, signal), { everyMs: POLL_MS }),
     [prefix, from],
   );
   return (
@@ -27,8 +27,8 @@ export function KeyTree({ prefix }: { readonly prefix: string }): VNode {
             <p class="quiet">No keys.</p>
           ) : (
             <ul class="tree">
-              {ownEntries(page).map((entry) => (
-                <Branch key={entry.name} prefix={prefix} place={place} entry={entry} />
+              {entriesOfPage(page).map((entry) => (
+                <TreeNode key={entry.name} prefix={prefix} place={route} entry={entry} />
               ))}
             </ul>
           )
@@ -38,8 +38,8 @@ export function KeyTree({ prefix }: { readonly prefix: string }): VNode {
   );
 }
 
-/** The first page also brings the large entries of later pages, for rankings by size. */
-function ownEntries({ entries, next }: Usage): readonly UsageEntry[] {
+/** Returns the entries that belong to this page. The first page also includes the large entries of later pages, for rankings by size. */
+function entriesOfPage({ entries, next }: Usage): readonly UsageEntry[] {
   if (next === undefined) return entries;
   const end = keyRange(next).start;
   // `next` may be the first key of a directory, whose own name comes before it.
@@ -50,9 +50,9 @@ function ownEntries({ entries, next }: Usage): readonly UsageEntry[] {
   return entries.filter((entry) => !isLater(entry));
 }
 
-function Branch({
+function TreeNode({
   prefix,
-  place,
+  place: route,
   entry,
 }: {
   readonly prefix: string;
@@ -65,24 +65,24 @@ function Branch({
   if (!isPrefix)
     return (
       <li>
-        <a href={linkTo(placeOfKey(place, name))} aria-current={name === place.key}>
+        <a href={linkTo(placeOfKey(route, name))} aria-current={name === route.key}>
           <span>{label}</span> <small>{sizeText(bytes)}</small>
         </a>
       </li>
     );
-  const open = openFolders(place);
+  const expandedPrefixes = openFolders(route);
   return (
     <li>
       <button
-        aria-expanded={open.includes(name)}
-        onClick={() => adjustTo({ ...place, open: toggled(open, name) })}
+        aria-expanded={expandedPrefixes.includes(name)}
+        onClick={() => adjustTo({ ...route, open: toggled(expandedPrefixes, name) })}
       >
         <span>{label}</span>{" "}
         <small>
           {numberText(keys)} {keys === 1 ? "key" : "keys"}, {sizeText(bytes)}
         </small>
       </button>
-      {open.includes(name) && (
+      {expandedPrefixes.includes(name) && (
         <div class="branch">
           <KeyTree prefix={name} />
         </div>

@@ -6,7 +6,7 @@ export function Card({
   children,
 }: {
   readonly title: string;
-  /** Shown at the end of the title's line. */
+  /** Content at the right end of the title's line. */
   readonly aside?: ComponentChildren;
   readonly children: ComponentChildren;
 }): VNode {
@@ -23,18 +23,18 @@ export function Card({
 
 export interface TableProps {
   readonly head: readonly string[];
-  /** The last cell of a short row takes the remaining columns. */
+  /** The cells of each row. In a short row, the last cell spans the remaining columns. */
   readonly rows: readonly (readonly ComponentChildren[])[];
-  /** The columns with amounts, which are aligned to the right. */
+  /** The indexes of the numeric columns, which are aligned to the right. */
   readonly numeric: readonly number[];
   /** Shown in place of a table without rows. */
   readonly empty: string;
 }
 
-/** Tables with more columns need the width of a desktop. */
+/** The most columns that fit on a narrow screen. */
 const NARROW_COLUMNS_MAX = 6;
 
-/** Where the table doesn't fit, page.css makes a block of each row, and puts the column's title above its cells. */
+/** A responsive table. Where it doesn't fit, page.css shows each row as a block, with the column's title above each cell. */
 export function Table({ head, rows, numeric, empty }: TableProps): VNode {
   if (rows.length === 0) return <p class="quiet">{empty}</p>;
   const classOf = (column: number): string | undefined => (numeric.includes(column) ? "number" : undefined);

@@ -1,11 +1,15 @@
-// How every view shows loading, failures, data that are out of date, and the outcome of a write.
+// The components by which every view shows loading, failures, stale data, and the outcome of a write.
 import type { ComponentChildren, VNode } from "preact";
 import { NoAnswerError, RefusedError } from "../gateway/requests";
 import { isFinal, reloadAll, type Live } from "../loading";
 import type { Write } from "../writing";
 import { Age } from "./times";
 
-/** Shows the value of a source, and says if it is missing or out of date. @param props `to` completes "Can't …". */
+/**
+ * Shows the value of a source, and says if it is missing or stale. The prop `to` completes the error message "Can't …".
+ *
+ * @param props `to` completes "Can't …".
+ */
 export function Loaded<T>({
   live: { value, error, currentAt },
   to,
@@ -37,7 +41,11 @@ export function Loaded<T>({
   );
 }
 
-/** Says why a write has failed, and whether it may have been applied. @param props `to` completes "Can't …". */
+/**
+ * Says why a write has failed, and whether it may have been applied. The prop `to` completes the error message "Can't …".
+ *
+ * @param props `to` completes "Can't …".
+ */
 export function WriteFailure({
   write: { error },
   to,
@@ -68,11 +76,11 @@ export function WriteButton({
   readonly children: ComponentChildren;
 }): VNode {
   const click = (event: MouseEvent): void => {
-    // After a fast write, the second half of a double click hits the button that has taken the first one's place.
+    // Double clicks are ignored. After a fast write, the second click would hit the button that has replaced the first one.
     if (event.detail > 1 || write.isRunning) event.preventDefault();
     else onPress?.();
   };
-  // A disabled button would lose the focus.
+  // It uses `aria-disabled`, because a disabled button would lose the focus.
   return (
     <button type={onPress ? "button" : "submit"} aria-disabled={write.isRunning} onClick={click}>
       {children}

@@ -5,9 +5,9 @@ import { clockText } from "./times";
 
 export interface Line {
   readonly name: string;
-  /** The name of a variable in page.css. */
+  /** The name of a CSS variable in page.css. */
   readonly colour: string;
-  /** One for each time; `null` is a gap. */
+  /** One value for each time. `null` is a gap. */
   readonly values: readonly (number | null)[];
 }
 
@@ -21,46 +21,46 @@ export interface Picture {
 
 const HEIGHT = 190;
 const FONT = "12px system-ui, sans-serif";
-const MARK_SIZE = 5;
+const MARKER_SIZE = 5;
 
-/** Draws pictures with uPlot. The number and colours of the lines are those of the first picture. */
+/** Draws a chart with uPlot. The number and the colours of the lines are fixed at construction. */
 export class Plot {
   readonly #plot: uPlot;
-  readonly #sizes: ResizeObserver;
-  #picture: Picture;
+  readonly #resizeObserver: ResizeObserver;
+  #data: Picture;
 
-  constructor(box: HTMLElement, picture: Picture) {
-    this.#picture = picture;
+  constructor(container: HTMLElement, data: Picture) {
+    this.#data = data;
     this.#plot = new uPlot(
-      { ...this.#options(), width: box.clientWidth, height: HEIGHT },
-      dataOf(picture),
-      box,
+      { ...this.#options(), width: container.clientWidth, height: HEIGHT },
+      toUplotData(data),
+      container,
     );
-    this.#sizes = new ResizeObserver(() => this.#plot.setSize({ width: box.clientWidth, height: HEIGHT }));
-    this.#sizes.observe(box);
+    this.#resizeObserver = new ResizeObserver(() => this.#plot.setSize({ width: container.clientWidth, height: HEIGHT }));
+    this.#resizeObserver.observe(container);
   }
 
-  show(picture: Picture): void {
-    this.#picture = picture;
-    this.#plot.setData(dataOf(picture));
+  show(data: Picture): void {
+    this.#data = data;
+    this.#plot.setData(toUplotData(data));
   }
 
   timeAt(clientX: number): number {
     return this.#plot.posToVal(clientX - this.#plot.over.getBoundingClientRect().left, "x");
   }
 
-  /** Returns the distance from the left edge of the box. */
+  /** Returns the x position of a time, in pixels from the left edge of the container. */
   placeOf(time: number): number {
     return this.#plot.over.offsetLeft + this.#plot.valToPos(time, "x");
   }
 
   close(): void {
-    this.#sizes.disconnect();
+    this.#resizeObserver.disconnect();
     this.#plot.destroy();
   }
 
   #options(): Omit<uPlot.Options, "width" | "height"> {
-    const heights = (): number[] => this.#picture.scale.ticks.map(this.#picture.scale.heightOf);
+    const heights = (): number[] => this.#data.scale.ticks.map(this.#data.scale.heightOf);
     const axis = { font: FONT, stroke: () => colourOf("--quiet"), ticks: { show: false } };
     return {
       legend: { show: false },
@@ -82,62 +82,63 @@ export class Plot {
         },
         {
           ...axis,
-          size: () => 14 + 7 * numberText(this.#picture.scale.ticks.at(-1)!).length,
+          size: () => 14 + 7 * numberText(this.#data.scale.ticks.at(-1)!).length,
           grid: { stroke: () => colourOf("--line"), width: 1 },
           splits: heights,
-          values: () => this.#picture.scale.ticks.map(numberText),
+          values: () => this.#data.scale.ticks.map(numberText),
         },
       ],
       // The first line is the most important, so it is drawn last.
       series: [
         {},
-        ...this.#picture.lines.toReversed().map(({ colour }) => ({
+        ...this.#data.lines.toReversed().map(({ colour }) => ({
           stroke: () => colourOf(colour),
           width: 1.5,
-          points: { show: false, size: 4, fill: () => colourOf(colour), filter: lonePoints },
+          points: { show: false, size: 4, fill: () => colourOf(colour), filter: isolatedPoints },
         })),
       ],
-      hooks: { draw: [(plot) => this.#drawMarks(plot)] },
+      hooks: { draw: [(plot) => this.#drawMarkers(plot)] },
     };
   }
 
-  #drawMarks(plot: uPlot): void {
+  #drawMarkers(plot: uPlot): void {
     const { ctx, bbox } = plot;
-    const { marks, chosen, times } = this.#picture;
-    const size = MARK_SIZE * uPlot.pxRatio;
-    const rule = (time: number, colour: string, dashes: number[]): number => {
+    const { marks: markers, chosen: selectedTime, times } = this.#data;
+    const size = MARKER_SIZE * uPlot.pxRatio;
+    const drawVerticalLine = (time: number, colour: string, dashes: number[]): number => {
       const x = plot.valToPos(Math.min(time, times.at(-1)!), "x", true);
-      ctx.strokeStyle = ctx.fillStyle = colourOf(colour);
+      ctx.fillStyle = colourOf(colour);
+      ctx.strokeStyle = colourOf(colour);
       ctx.setLineDash(dashes);
       ctx.stroke(new Path2D(`M${x} ${bbox.top}v${bbox.height}`));
       return x;
     };
     ctx.save();
     ctx.lineWidth = uPlot.pxRatio;
-    // A warning must not be hidden by another event of the same second.
-    for (const { time, level } of marks.toSorted((a, b) => a.level.localeCompare(b.level))) {
-      const x = rule(time / 1000, level === "warning" ? "--amber" : "--faint", [size / 2, size / 2]);
+    // Warnings are drawn last, so that another event of the same second doesn't hide them.
+    for (const { time, level } of markers.toSorted((a, b) => a.level.localeCompare(b.level))) {
+      const x = drawVerticalLine(time / 1000, level === "warning" ? "--amber" : "--faint", [size / 2, size / 2]);
       ctx.fill(new Path2D(`M${x} ${bbox.top}l${size} ${-1.6 * size}h${-2 * size}z`));
     }
-    if (chosen !== undefined) rule(chosen, "--text", []);
+    if (selectedTime !== undefined) drawVerticalLine(selectedTime, "--text", []);
     ctx.restore();
   }
 }
 
-function dataOf({ times, lines, scale }: Picture): uPlot.AlignedData {
+function toUplotData({ times, lines, scale }: Picture): uPlot.AlignedData {
   // A red line along the axis would look like a fault, so a zero is drawn only beside another value.
   const heights = lines.map(({ values }) =>
-    values.map((value, at) =>
-      value !== null && (value || values[at - 1] || values[at + 1]) ? scale.heightOf(value) : null,
+    values.map((value, index) =>
+      value !== null && (value || values[index - 1] || values[index + 1]) ? scale.heightOf(value) : null,
     ),
   );
   return [[...times], ...heights.reverse()];
 }
 
-/** A value between two gaps has no line, so it gets a dot. */
-function lonePoints(plot: uPlot, series: number): number[] {
+/** Returns the indexes of the values between two gaps. They have no line, so they get a dot. */
+function isolatedPoints(plot: uPlot, series: number): number[] {
   const values = Array.from(plot.data[series]!, (value) => typeof value === "number");
-  return [...values.keys()].filter((at) => values[at] && !values[at - 1] && !values[at + 1]);
+  return [...values.keys()].filter((index) => values[index] && !values[index - 1] && !values[index + 1]);
 }
 
 function colourOf(variable: string): string {

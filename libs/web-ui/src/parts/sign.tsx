@@ -2,8 +2,8 @@ import type { VNode } from "preact";
 import type { Tone } from "../condition";
 
 const CIRCLE = "M8 0a8 8 0 1 0 0 16A8 8 0 0 0 8 0";
-/** The shapes differ too, for people who can't tell the colours apart. The colours are those of the tab's icon. */
-const SIGNS: Readonly<Record<Tone, { readonly path: string; readonly colour: string }>> = {
+/** The icon for each severity. The shapes differ too, for people who can't tell the colours apart. The colours are those of the tab's icon. */
+const ICONS: Readonly<Record<Tone, { readonly path: string; readonly colour: string }>> = {
   ok: { path: `${CIRCLE}M3.5 8.4l1.2-1.2 2.1 2.1 4.5-4.5 1.2 1.2-5.7 5.7z`, colour: "#1f9d4d" },
   warning: { path: "M8 .5l8 14.5H0zM7.1 5.5v5h1.8v-5zm0 6v1.8h1.8v-1.8z", colour: "#e59500" },
   error: {
@@ -16,13 +16,13 @@ const SIGNS: Readonly<Record<Tone, { readonly path: string; readonly colour: str
 export function Sign({ tone }: { readonly tone: Tone }): VNode {
   return (
     <svg class={`sign ${tone}`} viewBox="0 0 16 16" aria-hidden>
-      <path fill-rule="evenodd" d={SIGNS[tone].path} />
+      <path fill-rule="evenodd" d={ICONS[tone].path} />
     </svg>
   );
 }
 
 export function iconUrl(tone: Tone): string {
-  const { path, colour } = SIGNS[tone];
+  const { path, colour } = ICONS[tone];
   const svg = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16"><path fill="${colour}" fill-rule="evenodd" d="${path}"/></svg>`;
   return `data:image/svg+xml,${encodeURIComponent(svg)}`;
 }

@@ -5,8 +5,9 @@ import { useEffect, useState } from "preact/hooks";
 const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 const DAY = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium" });
 /** From this uncertainty on, a time is shown without seconds. */
-const VAGUE_MS = 10_000;
-const VERY_VAGUE_MS = 10 * 60_000;
+const APPROXIMATE_MS = 10_000;
+/** From this uncertainty on, only the upper bound of a time is shown. */
+const UPPER_BOUND_ONLY_MS = 10 * 60_000;
 
 /** Returns the time of day in the browser's time zone. */
 export function clockText(time: number): string {
@@ -17,7 +18,7 @@ export function dayText(time: number): string {
   return DAY.format(time);
 }
 
-/** A time, with its day unless that is today. */
+/** Shows a time, with its date unless that is today. */
 export function Time({
   time,
   isVague = false,
@@ -34,7 +35,7 @@ export function Time({
   );
 }
 
-/** A time by the browser's clock, and how long ago it is. */
+/** Shows a time by the browser's clock, and how long ago it was. */
 export function Age({ time }: { readonly time: number }): VNode {
   const [, setTick] = useState(0);
   useEffect(() => {
@@ -49,14 +50,14 @@ export function Age({ time }: { readonly time: number }): VNode {
   );
 }
 
-/** When a revision was written, no more exactly than it is known. */
+/** Shows when a revision was written, with no more precision than is known. */
 export function WrittenAt({ earliest, latest }: RevisionTime): VNode {
-  const isVague = latest - earliest >= VAGUE_MS;
-  const isBound = latest - earliest >= VERY_VAGUE_MS;
+  const isVague = latest - earliest >= APPROXIMATE_MS;
+  const isUpperBoundOnly = latest - earliest >= UPPER_BOUND_ONLY_MS;
   return (
     <>
-      {isVague && (isBound ? "before " : "about ")}
-      <Time time={isBound ? latest : (earliest + latest) / 2} isVague={isVague && !isBound} />
+      {isVague && (isUpperBoundOnly ? "before " : "about ")}
+      <Time time={isUpperBoundOnly ? latest : (earliest + latest) / 2} isVague={isVague && !isUpperBoundOnly} />
     </>
   );
 }

@@ -5,10 +5,10 @@ import { readableValue, type ValueContext } from "../values/readable-value";
 import { useCopy } from "./command";
 
 const SHOWN_CHARACTERS_MAX = 200_000;
-/** The browser reads a download's data some time after the click. */
-const DOWNLOAD_MS = 60_000;
+/** How long the object URL of a download stays valid. The browser reads the data some time after the click. */
+const OBJECT_URL_TTL_MS = 60_000;
 
-/** A whole value, with buttons to copy and to download it. */
+/** Shows a value in full, with buttons to copy and to download it. */
 export function Value({
   value,
   context,
@@ -48,7 +48,7 @@ export function Value({
   );
 }
 
-/** The lines of `differenceLines`. */
+/** Shows the lines of `differenceLines` as a coloured diff. */
 export function Differences({ lines }: { readonly lines: readonly string[] }): VNode {
   return (
     <pre tabIndex={0}>
@@ -65,7 +65,7 @@ export function Differences({ lines }: { readonly lines: readonly string[] }): V
   );
 }
 
-/** Saves the stored bytes. */
+/** Downloads the value's raw bytes as a file. */
 function download(value: Uint8Array, fileName: string): void {
   const link = document.createElement("a");
   link.href = URL.createObjectURL(new Blob([new Uint8Array(value)], { type: "application/octet-stream" }));
@@ -74,5 +74,5 @@ function download(value: Uint8Array, fileName: string): void {
     .replace(/^[_.]+/, "")
     .slice(-100);
   link.click();
-  window.setTimeout(() => URL.revokeObjectURL(link.href), DOWNLOAD_MS);
+  window.setTimeout(() => URL.revokeObjectURL(link.href), OBJECT_URL_TTL_MS);
 }

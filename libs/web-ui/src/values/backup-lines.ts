@@ -17,9 +17,9 @@ type BackupReports = Pick<OverviewDetails, "backups" | "reportedBackups">;
 const NO_AGENT = "No backup agent runs. Start one: quorate backup agent --target DIRECTORY.";
 
 /**
- * Returns the paragraphs of the card for backups. Agents report their own work, and the timeline has what was done by hand.
+ * Returns the paragraphs of the card for backups. Agents report their own work, and the timeline has the manual backups.
  *
- * @param events Oldest first.
+ * @param events The timeline, oldest first.
  * @param now By the gateway's clock, which may be behind the agent's.
  */
 export function backupLines(
@@ -29,9 +29,9 @@ export function backupLines(
 ): BackupLine[] {
   const { backups: agent } = reports;
   const ageOf = (time: number): string => durationText(Math.max(0, now - time) / 1000);
-  const why = agent && unconfirmedText(agent);
+  const unconfirmedReason = agent && unconfirmedText(agent);
   return [
-    ...(why === undefined ? [] : [{ text: `Backups are unconfirmed: ${why}.`, isFailure: true }]),
+    ...(unconfirmedReason === undefined ? [] : [{ text: `Backups are unconfirmed: ${unconfirmedReason}.`, isFailure: true }]),
     { text: lastBackupText(reports, events, ageOf) },
     { text: agent ? agentText(agent) : NO_AGENT },
     verificationLine(reports, events, ageOf),
@@ -44,20 +44,20 @@ function lastBackupText(
   ageOf: (time: number) => string,
 ): string {
   const last = agent ? agent.last : reportedBackups?.last;
-  const ofAgent =
+  const agentSummary =
     last && `The last backup is ${ageOf(last.createdAt)} old, and has revision ${last.revision}.`;
-  const made = events.findLast(({ kind }) => kind === "backup");
-  const isLater =
-    made !== undefined && (!last || (made.time > last.createdAt && made.id !== `backup/${last.id}`));
-  // A running agent knows what its target has now. An event only says what was once made, perhaps elsewhere.
+  const backupEvent = events.findLast(({ kind }) => kind === "backup");
+  const isEventNewer =
+    backupEvent !== undefined && (!last || (backupEvent.time > last.createdAt && backupEvent.id !== `backup/${last.id}`));
+  // A running agent knows what its target contains now. An event only says that a backup was once made, perhaps to another target.
   if (agent)
     return [
-      ofAgent ?? "The agent has no backup yet.",
-      ...(isLater ? [`${ageOf(made.time)} ago, ${made.text}.`] : []),
+      agentSummary ?? "The agent has no backup yet.",
+      ...(isEventNewer ? [`${ageOf(backupEvent.time)} ago, ${backupEvent.text}.`] : []),
     ].join(" ");
-  return isLater
-    ? `The last backup is ${ageOf(made.time)} old: ${made.text}.`
-    : (ofAgent ?? "No backup is known.");
+  return isEventNewer
+    ? `The last backup is ${ageOf(backupEvent.time)} old: ${backupEvent.text}.`
+    : (agentSummary ?? "No backup is known.");
 }
 
 function verificationLine(
@@ -68,10 +68,10 @@ function verificationLine(
   const manual = events
     .filter(({ kind }) => kind === "backup-verified" || kind === "backup-verification-failed")
     .map(({ time, kind }) => ({ at: time, hasPassed: kind === "backup-verified", how: ", by hand" }));
-  const ofAgents = [agent?.lastVerification, reportedBackups?.lastVerification].flatMap((each) =>
-    each ? { ...each, how: "" } : [],
+  const byAgents = [agent?.lastVerification, reportedBackups?.lastVerification].flatMap((verification) =>
+    verification ? { ...verification, how: "" } : [],
   );
-  const [last] = [...manual, ...ofAgents].sort((a, b) => b.at - a.at);
+  const [last] = [...manual, ...byAgents].sort((a, b) => b.at - a.at);
   if (last === undefined) return { text: "No verification is known." };
   return {
     text: `The last verification ${last.hasPassed ? "passed" : "failed"} ${ageOf(last.at)} ago${last.how}.`,
@@ -79,9 +79,9 @@ function verificationLine(
   };
 }
 
-function agentText(facts: BackupFacts): string {
-  const { target, late, lastFailure, continuous } = facts;
-  const lag = backupLagText(facts);
+function agentText(backups: BackupFacts): string {
+  const { target, late, lastFailure, continuous } = backups;
+  const lag = backupLagText(backups);
   const sentences = [
     lag ? `${lag[0]!.toUpperCase()}${lag.slice(1)}.` : "",
     `${continuous ? "Continuous backups" : "Backups"} go to ${target}.`,

@@ -1,12 +1,12 @@
-/** A command stands in backticks, or reaches from the word "quorate" to the end of its clause. */
+/** Matches a command in a text: either in backticks, or from the word "quorate" to the end of its clause. */
 const COMMAND = /`([^`]+)`|(?<=^| )(quorate [a-z].*?)(?=[.,;]?$|[.,;] )/;
 
-/** Divides advice into words and commands. The commands are at the odd places. */
+/** Splits advice into prose and commands. The commands have the odd indexes. */
 export function commandParts(advice: string): string[] {
   return advice.split(COMMAND).filter((part: string | undefined) => part !== undefined);
 }
 
-/** Returns a key as one word for a shell; `undefined` if it has bytes that can't be typed. */
+/** Quotes a key as one shell argument. Returns `undefined` if it has bytes that can't be typed. */
 export function shellWord(key: string): string | undefined {
   if (key.replaceAll("%25", "").includes("%") || key.startsWith("-")) return undefined;
   const typed = key.replaceAll("%25", "%");

@@ -1,7 +1,7 @@
 import { numberText } from "@quorate/inspection";
 import { differenceLines, type Comparison } from "@quorate/kubernetes";
 
-/** A longer comparison tells less than the two versions. */
+/** The longest diff that is shown. A longer one tells less than the two versions. */
 const DIFFERENCE_LINES_MAX = 1000;
 
 /** Returns the differences between two versions as lines, and says what they leave out. */

@@ -2,21 +2,21 @@ import { afterPrefix } from "@quorate/base";
 import { keyOfText, keyText } from "@quorate/inspection";
 import { bytesOfLatin1, latin1Of } from "./latin1";
 
-/** Keys as strings with a character for each byte, which compare as the bytes do. */
+/** A half-open range of keys. They are binary strings, with one character for each byte, which compare as the bytes do. */
 export interface KeyRange {
   readonly start: string;
   readonly end: string;
 }
 
-/** Follows every key, since no byte is as high. */
+/** The end of an unbounded range. It sorts after every key, because no byte is as high. */
 export const NO_END = "\u0100";
 
-/** Returns the parts of `wanted` that `allowed` covers, in order. Parts that touch are joined. */
-export function coveredParts(wanted: KeyRange, allowed: readonly KeyRange[]): KeyRange[] {
+/** Returns the parts of `requested` that `allowed` covers, in order. Adjacent parts are merged. */
+export function coveredParts(requested: KeyRange, allowed: readonly KeyRange[]): KeyRange[] {
   const parts: KeyRange[] = [];
   for (const range of allowed.toSorted((a, b) => (a.start < b.start ? -1 : 1))) {
-    const start = range.start > wanted.start ? range.start : wanted.start;
-    const end = range.end < wanted.end ? range.end : wanted.end;
+    const start = range.start > requested.start ? range.start : requested.start;
+    const end = range.end < requested.end ? range.end : requested.end;
     const last = parts.at(-1);
     if (start >= end) continue;
     if (last === undefined || last.end < start) parts.push({ start, end });
@@ -25,26 +25,34 @@ export function coveredParts(wanted: KeyRange, allowed: readonly KeyRange[]): Ke
   return parts;
 }
 
-/** Returns true if `allowed` covers all of `wanted`. */
-export function isCovered(wanted: KeyRange, allowed: readonly KeyRange[]): boolean {
-  const [part] = coveredParts(wanted, allowed);
-  return part?.start === wanted.start && part.end === wanted.end;
+/** Returns true if `allowed` covers all of `requested`. */
+export function isCovered(requested: KeyRange, allowed: readonly KeyRange[]): boolean {
+  const [part] = coveredParts(requested, allowed);
+  return part?.start === requested.start && part.end === requested.end;
 }
 
-/** @param prefix As `keyText` spells it. */
+/**
+ * Returns the range of all keys with a prefix, which is percent-encoded by `keyText`.
+ *
+ * @param prefix As `keyText` spells it.
+ */
 export function prefixRange(prefix: string): KeyRange {
   const start = keyOfText(prefix);
   const end = afterPrefix(start);
   return { start: latin1Of(start) || "\0", end: end === undefined ? NO_END : latin1Of(end) };
 }
 
-/** @param key As `keyText` spells it. */
+/**
+ * Returns the range of a single key, which is percent-encoded by `keyText`.
+ *
+ * @param key As `keyText` spells it.
+ */
 export function keyRange(key: string): KeyRange {
   const start = latin1Of(keyOfText(key));
   return { start, end: `${start}\0` };
 }
 
-/** A range for people. Its keys are spelled by `keyText`. */
+/** A key range for display. Its keys are percent-encoded by `keyText`. */
 export type NamedRange =
   | { readonly kind: "prefix" | "key"; readonly name: string }
   /** `end` is missing if the range has none. */

@@ -1,22 +1,22 @@
-/** All that a view shows. It stands in the address, so links, reloading and the back button work. Keys are spelled by `keyText`. */
+/** The state of a view. It is stored in the URL's hash, so that links, reloading and the back button work. The names of the fields are the query parameters. Keys are percent-encoded by `keyText`. */
 export interface Place {
   readonly view: string;
   readonly prefix?: string | undefined;
   readonly key?: string | undefined;
-  /** The open directories of the tree of keys. Default: those around `key`. */
+  /** The expanded directories of the key tree. Default: those that contain `key`. */
   readonly open?: readonly string[] | undefined;
-  /** Where the pages after the first begin, up to the shown one, for each list. See {@link pageStarts}. */
+  /** The pagination of each list: where its pages after the first begin, up to the shown one. See {@link pageStarts}. */
   readonly page?: readonly string[] | undefined;
-  /** The version of `key` that is shown whole. Default: the current one. */
+  /** The revision of `key` whose value is shown. Default: the current one. */
   readonly revision?: number | undefined;
-  /** The revisions of `key` whose differences are open. Default: the newest. */
+  /** The revisions of `key` whose diffs are expanded. Default: the newest. */
   readonly expanded?: readonly string[] | undefined;
   /** Searches the whole history for versions of `key`. */
   readonly whole?: boolean | undefined;
-  /** Shows what Kubernetes' controllers write all the time. */
+  /** Also shows the changes that Kubernetes' controllers make all the time. */
   readonly noise?: boolean | undefined;
   readonly namespace?: string | undefined;
-  /** What a list is narrowed to: a kind of events, or of changes. */
+  /** The filter of a list: a kind of events, or of changes. */
   readonly show?: string | undefined;
   /** How far back a list of changes begins, until `from` is known. */
   readonly since?: string | undefined;
@@ -31,7 +31,7 @@ export interface Place {
   readonly job?: string | undefined;
 }
 
-/** Turns a field into the values of a query parameter, and back. */
+/** Converts a field of the route to the values of a query parameter, and back. */
 interface Codec<T> {
   read(texts: readonly string[]): T | undefined;
   write(value: T): readonly string[];
@@ -78,14 +78,14 @@ const CODECS: { readonly [Name in Field]: Codec<NonNullable<Place[Name]>> } = {
 };
 const FIELDS = Object.keys(CODECS) as Field[];
 
-export function linkTo(place: Place): string {
-  const textsOf = <Name extends Field>(name: Name): readonly string[] => {
-    const value = place[name];
+export function linkTo(route: Place): string {
+  const encodeField = <Name extends Field>(name: Name): readonly string[] => {
+    const value = route[name];
     return value === undefined ? [] : CODECS[name].write(value);
   };
-  const query = new URLSearchParams(FIELDS.flatMap((name) => textsOf(name).map((text) => [name, text])));
+  const query = new URLSearchParams(FIELDS.flatMap((name) => encodeField(name).map((text) => [name, text])));
   // A slash needs no escape here, and keys are full of them.
-  return query.size === 0 ? `#${place.view}` : `#${place.view}?${query.toString().replaceAll("%2F", "/")}`;
+  return query.size === 0 ? `#${route.view}` : `#${route.view}?${query.toString().replaceAll("%2F", "/")}`;
 }
 
 /** Reads what {@link linkTo} has written. A malformed field counts as missing. */
@@ -98,7 +98,7 @@ export function parsePlace(hash: string): Place {
   };
 }
 
-/** Returns the choice that an address names, or else the first one. */
+/** Returns the choice that a query parameter names, or else the first one. */
 export function chosenOf<Choice extends string>(
   choices: readonly Choice[],
   text: string | undefined,
@@ -106,26 +106,30 @@ export function chosenOf<Choice extends string>(
   return choices.find((choice) => choice === text) ?? choices[0]!;
 }
 
-/** Returns where the second and later pages of a list begin. @param list Its name, which has no line feed. */
+/**
+ * Returns where the second and later pages of a list begin.
+ *
+ * @param list The list's name, which has no line feed.
+ */
 export function pageStarts({ page = [] }: Place, list: string): string[] {
-  return page.filter((each) => each.startsWith(`${list}\n`)).map((each) => each.slice(list.length + 1));
+  return page.filter((entry) => entry.startsWith(`${list}\n`)).map((entry) => entry.slice(list.length + 1));
 }
 
-export function withPageStarts(place: Place, list: string, starts: readonly string[]): Place {
-  const others = (place.page ?? []).filter((each) => !each.startsWith(`${list}\n`));
+export function withPageStarts(route: Place, list: string, starts: readonly string[]): Place {
+  const others = (route.page ?? []).filter((entry) => !entry.startsWith(`${list}\n`));
   const page = [...others, ...starts.map((start) => `${list}\n${start}`)];
-  return { ...place, page: page.length === 0 ? undefined : page };
+  return { ...route, page: page.length === 0 ? undefined : page };
 }
 
 export function openFolders({ open, key = "" }: Place): readonly string[] {
   return open ?? [...key.matchAll(/(?!^)\//g)].map(({ index }) => key.slice(0, index + 1));
 }
 
-/** Returns the place of a key beside the list that `place` shows. */
-export function placeOfKey(place: Place, key: string | undefined): Place {
-  return { view: "keys", prefix: place.prefix, open: openFolders(place), page: place.page, key };
+/** Returns the route that opens a key beside the list that `route` shows. */
+export function placeOfKey(route: Place, key: string | undefined): Place {
+  return { view: "keys", prefix: route.prefix, open: openFolders(route), page: route.page, key };
 }
 
 export function toggled(list: readonly string[], item: string): string[] {
-  return list.includes(item) ? list.filter((each) => each !== item) : [...list, item];
+  return list.includes(item) ? list.filter((other) => other !== item) : [...list, item];
 }

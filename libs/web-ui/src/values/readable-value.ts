@@ -6,9 +6,9 @@ export interface ReadableValue {
   /** What the value is, such as "JSON" or "Pod default/web (v1)". */
   readonly title: string;
   readonly text: string;
-  /** What "Copy" gives: text as it is stored, and an object of Kubernetes as it is shown. Missing for other bytes. */
+  /** The text for the Copy button: text as it is stored, and a Kubernetes object as it is shown. Missing for binary values. */
   readonly copyText: string | undefined;
-  /** The bytes at the end that `text` lacks. */
+  /** How many bytes at the end were truncated from `text`. */
   readonly cutBytes: number;
   /** True if `text` hides a Secret's data. */
   readonly hasHidden: boolean;
@@ -28,32 +28,32 @@ const INDENT_MAX = 20;
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g;
 
 export function readableValue(value: Uint8Array, { key, ...options }: ValueContext): ReadableValue {
-  const whole = { cutBytes: 0, hasHidden: false };
-  if (value.length === 0) return { ...whole, title: "Empty", text: "", copyText: undefined };
+  const defaults = { cutBytes: 0, hasHidden: false };
+  if (value.length === 0) return { ...defaults, title: "Empty", text: "", copyText: undefined };
   const described = describeObject(key, value, options);
   if (described !== undefined && (described.object !== undefined || described.hasHidden)) {
     const { title, text, hasHidden } = described;
-    return { ...whole, title, text, hasHidden, copyText: text || undefined };
+    return { ...defaults, title, text, hasHidden, copyText: text || undefined };
   }
   const text = described ? undefined : plainTextOf(value);
   if (text === undefined) {
     const cutBytes = Math.max(0, value.length - DUMP_BYTES_MAX);
     return {
-      ...whole,
+      ...defaults,
       title: described?.title ?? "Bytes",
-      text: dumpOf(value),
+      text: hexDump(value),
       copyText: undefined,
       cutBytes,
     };
   }
   return {
-    ...whole,
+    ...defaults,
     copyText: text,
-    ...(isJson(text) ? { title: "JSON", text: indented(text) } : { title: "Text", text }),
+    ...(isJson(text) ? { title: "JSON", text: indentJson(text) } : { title: "Text", text }),
   };
 }
 
-/** Returns the name of an object of Kubernetes, the beginning of a short text, or else the size. */
+/** Returns a short preview of a value: the name of a Kubernetes object, the beginning of a short text, or else the size. */
 export function previewOf(key: string, value: Uint8Array): string {
   if (value.length > PREVIEW_BYTES_MAX) return sizeText(value.length);
   return shortened(describeObject(key, value)?.title ?? plainTextOf(value) ?? sizeText(value.length), 60);
@@ -69,10 +69,13 @@ function isJson(text: string): boolean {
   }
 }
 
-/** Changes only white space. `JSON.stringify` would round large numbers and drop repeated names. */
-function indented(json: string): string {
+/** Pretty-prints JSON by changing only white space. `JSON.stringify` would round large numbers and drop repeated names. */
+function indentJson(json: string): string {
   let depth = 0;
-  const newLine = (change: number): string => `\n${"  ".repeat(Math.min((depth += change), INDENT_MAX))}`;
+  const newLine = (change: number): string => {
+    depth += change;
+    return `\n${"  ".repeat(Math.min(depth, INDENT_MAX))}`;
+  };
   return json.replace(JSON_TOKEN, (token) => {
     if (token === "{" || token === "[") return token + newLine(1);
     if (token === "}" || token === "]") return newLine(-1) + token;
@@ -81,15 +84,15 @@ function indented(json: string): string {
   });
 }
 
-function dumpOf(value: Uint8Array): string {
+function hexDump(value: Uint8Array): string {
   const lines: string[] = [];
-  for (let at = 0; at < Math.min(value.length, DUMP_BYTES_MAX); at += DUMP_LINE_BYTES) {
-    const bytes = [...value.subarray(at, at + DUMP_LINE_BYTES)];
+  for (let offset = 0; offset < Math.min(value.length, DUMP_BYTES_MAX); offset += DUMP_LINE_BYTES) {
+    const bytes = [...value.subarray(offset, offset + DUMP_LINE_BYTES)];
     const hex = bytes.map((byte) => byte.toString(16).padStart(2, "0")).join(" ");
     const letters = bytes
       .map((byte) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : "."))
       .join("");
-    lines.push(`${at.toString(16).padStart(4, "0")}  ${hex.padEnd(3 * DUMP_LINE_BYTES)} ${letters}`);
+    lines.push(`${offset.toString(16).padStart(4, "0")}  ${hex.padEnd(3 * DUMP_LINE_BYTES)} ${letters}`);
   }
   return lines.join("\n");
 }

@@ -23,7 +23,7 @@ import { Sign } from "../parts/sign";
 import { Time, uptimeText } from "../parts/times";
 import { linkTo } from "../values/place-text";
 
-const MEMBER_HEAD = [
+const MEMBER_COLUMNS = [
   "Member",
   "Role",
   "Address and id",
@@ -66,7 +66,7 @@ export function ClusterView({ overview }: { readonly overview: Overview }): VNod
       )}
       <Card title="Members">
         <Table
-          head={MEMBER_HEAD}
+          head={MEMBER_COLUMNS}
           numeric={[3, 4, 5, 6, 7, 8, 9, 10]}
           rows={members.map((member) => memberCells(member, overview, events))}
           empty="No member has answered yet."
@@ -108,11 +108,11 @@ export function ClusterView({ overview }: { readonly overview: Overview }): VNod
         )}
         <Card title="Recent events" aside={<a href={linkTo({ view: "timeline" })}>All events</a>}>
           <Loaded live={timeline} to="read the timeline">
-            {(all) =>
-              all.length === 0 ? (
+            {(allEvents) =>
+              allEvents.length === 0 ? (
                 <p class="quiet">No event is known.</p>
               ) : (
-                <Events events={all.slice(-RECENT_EVENTS).reverse()} />
+                <Events events={allEvents.slice(-RECENT_EVENTS).reverse()} />
               )
             }
           </Loaded>
@@ -136,13 +136,14 @@ function memberCells(
       <code class="id">{id}</code>
     </>
   );
-  if (state === undefined) return [<b>{name}</b>, ...silenceCells(member, address, overview, events)];
+  if (state === undefined) return [<b>{name}</b>, ...unresponsiveCells(member, address, overview, events)];
   const { machine } = state;
-  const trouble = state.fault !== undefined ? "faulty" : member.absence && "out of sync";
+  const problemLabel = state.fault !== undefined ? "faulty" : member.absence && "out of sync";
+  const standbyOrRole = member.isStandby ? "standby" : role;
   return [
     <b>{name}</b>,
-    <span class={trouble === undefined ? `badge ${role}` : "badge error"}>
-      {trouble ?? (member.isSpare ? "spare" : member.isStandby ? "standby" : role)}
+    <span class={problemLabel === undefined ? `badge ${role}` : "badge error"}>
+      {problemLabel ?? (member.isSpare ? "spare" : standbyOrRole)}
     </span>,
     address,
     uptimeText(machine?.process.startedAt, overview.time),
@@ -158,13 +159,13 @@ function memberCells(
   ];
 }
 
-function silenceCells(
+function unresponsiveCells(
   { id, isUnstarted, silentSince }: MemberOverview,
   address: VNode,
   { members }: Overview,
   events: readonly ClusterEvent[],
 ): ComponentChildren[] {
-  // If no member answers, it may be this gateway that is cut off.
+  // If no member responds, this gateway may be the one that is partitioned.
   if (members.every(({ state }) => state === undefined))
     return [<span class="badge">unknown</span>, address, "This gateway can't ask it."];
   const since = downSince(events, id) ?? silentSince;

@@ -9,10 +9,10 @@ import { keyRange, prefixRange } from "../values/key-ranges";
 import { linkTo, placeOfKey } from "../values/place-text";
 
 export function KeysView({ isEditing }: { readonly isEditing: boolean }): VNode {
-  const place = usePlace();
-  const { prefix = "", key } = place;
+  const route = usePlace();
+  const { prefix = "", key } = route;
   const search = submitted((field) =>
-    goTo(field("as") === "key" ? placeOfKey(place, field("name")) : { view: "keys", prefix: field("name") }),
+    goTo(field("as") === "key" ? placeOfKey(route, field("name")) : { view: "keys", prefix: field("name") }),
   );
   return (
     <div class="browser">

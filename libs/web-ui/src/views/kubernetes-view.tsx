@@ -29,11 +29,11 @@ import { chosenOf, linkTo } from "../values/place-text";
 const PERIODS_MS = { "10m": 600_000, "1h": 3_600_000, "24h": 86_400_000, all: Infinity };
 const PERIODS = Object.keys(PERIODS_MS) as (keyof typeof PERIODS_MS)[];
 
-/** What has changed in a namespace. A Secret's data stay hidden here: its key shows them on request. */
+/** Shows the changes in a Kubernetes namespace. A Secret's data stay hidden here. The view of its key shows them on request. */
 export function KubernetesView(): VNode {
-  const place = usePlace();
-  const { namespace, prefix = REGISTRY_PREFIX, noise = false } = place;
-  const since = chosenOf(PERIODS, place.since);
+  const route = usePlace();
+  const { namespace, prefix = REGISTRY_PREFIX, noise = false } = route;
+  const since = chosenOf(PERIODS, route.since);
   const search = submitted((field) =>
     goTo({ view: "kubernetes", namespace: field("namespace").trim(), prefix: field("prefix"), since, noise }),
   );
@@ -44,7 +44,7 @@ export function KubernetesView(): VNode {
         <Field
           label="Prefix of the API server"
           name="prefix"
-          value={place.prefix}
+          value={route.prefix}
           placeholder={REGISTRY_PREFIX}
         />
         <button>Show changes</button>
@@ -54,9 +54,9 @@ export function KubernetesView(): VNode {
           label="Period"
           choices={PERIODS}
           chosen={since}
-          choose={(chosen) => goTo({ ...place, since: chosen, from: undefined })}
+          choose={(chosen) => goTo({ ...route, since: chosen, from: undefined })}
         />
-        <Toggle isOn={noise} set={(isOn) => adjustTo({ ...place, noise: isOn })}>
+        <Toggle isOn={noise} set={(isOn) => adjustTo({ ...route, noise: isOn })}>
           Show noise: leases, events, status and managedFields
         </Toggle>
       </p>
@@ -77,7 +77,7 @@ export function KubernetesView(): VNode {
           </FromRevision>
           <p class="quiet">
             A terminal is faster in a large cluster, lists all changes, and also reads the backups:{" "}
-            <Command text={commandOf(namespace, prefix, since, noise)} />
+            <Command text={equivalentCommand(namespace, prefix, since, noise)} />
           </p>
         </IfReadable>
       )}
@@ -86,7 +86,7 @@ export function KubernetesView(): VNode {
 }
 
 /** Returns the command that lists the same changes. */
-function commandOf(namespace: string, prefix: string, since: string, showNoise: boolean): string {
+function equivalentCommand(namespace: string, prefix: string, since: string, showNoise: boolean): string {
   return [
     "quorate changes",
     ...(prefix === REGISTRY_PREFIX ? [] : [shellWord(prefix) ?? "PREFIX"]),
@@ -108,12 +108,12 @@ function Changes({
   readonly showNoise: boolean;
 }): VNode {
   const options = { prefix, showNoise };
-  const itemOf = (event: KeyEvent): KeyEvent | "noise" | undefined => {
+  const toItem = (event: KeyEvent): KeyEvent | "noise" | undefined => {
     const parsed = parseRegistryKey(event.key, prefix);
     if (parsed === undefined || !isInNamespace(parsed, namespace)) return undefined;
-    return changeOf(event, options).noise === undefined ? event : "noise";
+    return describeEvent(event, options).noise === undefined ? event : "noise";
   };
-  const live = useLive(changeList({ key: prefix, from, withPrevious: true }, itemOf), [
+  const live = useLive(changeList({ key: prefix, from, withPrevious: true }, toItem), [
     namespace,
     prefix,
     from,
@@ -125,7 +125,7 @@ function Changes({
       {(list) => (
         <>
           <ListNotes {...list} />
-          {/* Over HTTP, a watch can't say that it has found nothing more. Only a later change shows that. */}
+          {/** A watch over HTTP can't report that it has caught up. Only a later change shows that. */}
           {list.next <= list.firstRevision && (
             <p class="notice">
               The history is read up to revision {list.next - 1} of {list.firstRevision}. Further changes
@@ -150,7 +150,7 @@ function Changes({
   );
 }
 
-function changeOf(
+function describeEvent(
   { key, previous, value, version }: KeyEvent,
   options: CompareOptions,
 ): ReturnType<typeof describeChange> {
@@ -168,7 +168,7 @@ function ObjectChange({
 }): VNode {
   const { key, revision, value } = event;
   const { subject, action, writer, lines } = useMemo(() => {
-    const change = changeOf(event, { ...options, earliest: time?.earliest });
+    const change = describeEvent(event, { ...options, earliest: time?.earliest });
     return { ...change, lines: comparisonLines(change) };
   }, [event, time?.earliest]);
   return (

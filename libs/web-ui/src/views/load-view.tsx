@@ -20,9 +20,9 @@ import { chosenOf } from "../values/place-text";
 const RANKING_ROWS = 8;
 
 export function LoadView({ overview: { details, time } }: { readonly overview: Overview }): VNode {
-  const place = usePlace();
-  const order = chosenOf(LOAD_ORDERS, place.order);
-  const rows = Math.min(place.rows ?? RANKING_ROWS, ROWS_MAX);
+  const route = usePlace();
+  const sortBy = chosenOf(LOAD_ORDERS, route.order);
+  const rows = Math.min(route.rows ?? RANKING_ROWS, ROWS_MAX);
   const events = useEvents().value ?? [];
   if (details === undefined) return <p>Only users with the role root may see the load.</p>;
   const { activity } = details;
@@ -30,7 +30,7 @@ export function LoadView({ overview: { details, time } }: { readonly overview: O
   const [connections, ...others] = RANKINGS.map((ranking) => (
     <Card title={`Busiest ${ranking}`}>
       <Table
-        {...rankingTable(activity, ranking, rows, order)}
+        {...rankingTable(activity, ranking, rows, sortBy)}
         numeric={[1, 2, 3, 4]}
         empty={ranking === "services" ? "No requests of NATS clients with a name." : "No requests."}
       />
@@ -44,12 +44,12 @@ export function LoadView({ overview: { details, time } }: { readonly overview: O
         <Choice
           label="Sort by"
           choices={LOAD_ORDERS}
-          chosen={order}
-          choose={(chosen) => adjustTo({ ...place, order: chosen })}
+          chosen={sortBy}
+          choose={(chosen) => adjustTo({ ...route, order: chosen })}
         />
         <Toggle
           isOn={rows === ROWS_MAX}
-          set={(isOn) => adjustTo({ ...place, rows: isOn ? ROWS_MAX : undefined })}
+          set={(isOn) => adjustTo({ ...route, rows: isOn ? ROWS_MAX : undefined })}
         >
           Show {ROWS_MAX} rows
         </Toggle>

@@ -14,7 +14,7 @@ import { goTo, usePlace } from "../place";
 import { linkTo } from "../values/place-text";
 import { previewOf } from "../values/readable-value";
 
-const EVERY_MS = 3000;
+const POLL_MS = 3000;
 
 export function LocksView(): VNode {
   const { prefix = "" } = usePlace();
@@ -35,8 +35,8 @@ function Locks({ prefix, rights }: { readonly prefix: string; readonly rights: R
     const { names, isWhole } = await search.run(signal);
     return { queues: await readQueues(names, rights.readable, signal), isWhole };
   };
-  // Without a leader one member's copy still answers, but may be behind.
-  const live = useLive(polled(load, { everyMs: EVERY_MS }), [search]);
+  // Without a leader the reads still succeed on one member's replica, but may be stale.
+  const live = useLive(polled(load, { everyMs: POLL_MS }), [search]);
   const times = useRevisionTimes(
     live.value?.queues.map(({ contenders }) => contenders[0]!.createRevision) ?? [],
   );
@@ -47,7 +47,7 @@ function Locks({ prefix, rights }: { readonly prefix: string; readonly rights: R
           <Table
             head={["Name", "Holder", "Requested at", "Waiting", "Queue"]}
             numeric={[3]}
-            rows={queues.map((queue) => cellsOf(queue, times))}
+            rows={queues.map((queue) => lockCells(queue, times))}
             empty="No lock or election was found."
           />
           {!isWhole && (
@@ -59,7 +59,7 @@ function Locks({ prefix, rights }: { readonly prefix: string; readonly rights: R
   );
 }
 
-function cellsOf(
+function lockCells(
   { name, contenders, length }: Queue,
   times: ReadonlyMap<number, RevisionTime>,
 ): ComponentChildren[] {
@@ -69,14 +69,14 @@ function cellsOf(
     <>
       <b>{keyLabel(name)}</b> <small>{holder.value.length > 0 ? "election" : "lock"}</small>
     </>,
-    <Who contender={holder} />,
+    <ContenderLink contender={holder} />,
     time && <WrittenAt {...time} />,
     numberText(length - 1),
     waiting.length > 0 && (
       <ol class="queue">
         {waiting.map((contender) => (
           <li>
-            <Who contender={contender} />
+            <ContenderLink contender={contender} />
           </li>
         ))}
         {length > contenders.length && (
@@ -87,8 +87,8 @@ function cellsOf(
   ];
 }
 
-/** A candidate names itself in its value. Of a lock's contender only the lease is known. */
-function Who({ contender: { key, lease, value } }: { readonly contender: Contender }): VNode {
+/** Names a contender. An election's candidate names itself in its value. For a lock, only the lease is known. */
+function ContenderLink({ contender: { key, lease, value } }: { readonly contender: Contender }): VNode {
   return (
     <a href={linkTo({ view: "keys", key })}>
       {value.length > 0 ? (

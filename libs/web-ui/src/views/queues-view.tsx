@@ -24,10 +24,10 @@ import { chosenOf, linkTo, pageStarts } from "../values/place-text";
 import { previewOf } from "../values/readable-value";
 import { useWrite } from "../writing";
 
-const EVERY_MS = 2000;
-const PAGE_JOBS = 20;
-/** The name of the list of jobs in the address. */
-const LIST = "jobs";
+const POLL_MS = 2000;
+const JOBS_PER_PAGE = 20;
+/** The name of the job list in the URL. */
+const JOB_LIST = "jobs";
 
 export function QueuesView({
   overview,
@@ -71,31 +71,31 @@ export function QueuesView({
 
 function AllQueues({ queues }: { readonly queues: readonly QueueFacts[] }): VNode {
   const { head, rows } = queueTable(queues);
-  const linked = rows.map(([title, ...cells], at) => [
-    <a href={linkTo({ view: "queues", queue: queues[at]!.name })}>{title}</a>,
+  const linkedRows = rows.map(([title, ...cells], index) => [
+    <a href={linkTo({ view: "queues", queue: queues[index]!.name })}>{title}</a>,
     ...cells,
   ]);
   return (
-    <Table head={head} rows={linked} numeric={[1, 2, 3, 4, 5]} empty="No queue with jobs has been counted." />
+    <Table head={head} rows={linkedRows} numeric={[1, 2, 3, 4, 5]} empty="No queue with jobs has been counted." />
   );
 }
 
 function Queue({ name, isEditing }: { readonly name: string; readonly isEditing: boolean }): VNode {
-  const place = usePlace();
-  const state = chosenOf(JOB_STATES, place.state);
-  const after = pageStarts(place, LIST).at(-1);
+  const route = usePlace();
+  const state = chosenOf(JOB_STATES, route.state);
+  const after = pageStarts(route, JOB_LIST).at(-1);
   const summary = useLive(
-    polled((signal) => queueNamed(name, signal).summary(), { everyMs: EVERY_MS }),
+    polled((signal) => queueNamed(name, signal).summary(), { everyMs: POLL_MS }),
     [name],
   );
   const page = useLive(
-    polled((signal) => queueNamed(name, signal).list(state, { after, limit: PAGE_JOBS }), {
-      everyMs: EVERY_MS,
+    polled((signal) => queueNamed(name, signal).list(state, { after, limit: JOBS_PER_PAGE }), {
+      everyMs: POLL_MS,
     }),
     [name, state, after],
   );
-  const cellsOf = (job: JobRecord): ComponentChildren[] => [
-    <a href={linkTo({ ...place, job: job.uniqueId })} aria-current={job.uniqueId === place.job}>
+  const jobCells = (job: JobRecord): ComponentChildren[] => [
+    <a href={linkTo({ ...route, job: job.uniqueId })} aria-current={job.uniqueId === route.job}>
       {keyLabel(printable(job.id), 60)}
     </a>,
     job.attempts,
@@ -110,7 +110,7 @@ function Queue({ name, isEditing }: { readonly name: string; readonly isEditing:
         {(counts) => <Summary name={name} summary={counts} state={state} isEditing={isEditing} />}
       </Loaded>
       <div class="list">
-        <Pager key={state} list={LIST} things="jobs" next={page.value?.next} />
+        <Pager key={state} list={JOB_LIST} things="jobs" next={page.value?.next} />
         <Loaded live={page} to="list the jobs">
           {({ jobs }) => (
             <Table
@@ -121,7 +121,7 @@ function Queue({ name, isEditing }: { readonly name: string; readonly isEditing:
                 ...(state === "delayed" ? ["Due"] : state === "dead" ? ["Reason"] : []),
               ]}
               numeric={[1]}
-              rows={jobs.map(cellsOf)}
+              rows={jobs.map(jobCells)}
               empty={`No ${after === undefined ? "" : "further "}job is ${state}.`}
             />
           )}
@@ -149,12 +149,12 @@ function Summary({
   return (
     <>
       <p class="buttons tabs">
-        {JOB_STATES.map((each) => (
+        {JOB_STATES.map((jobState) => (
           <a
-            href={linkTo({ view: "queues", queue: name, state: each })}
-            aria-current={each === state && "page"}
+            href={linkTo({ view: "queues", queue: name, state: jobState })}
+            aria-current={jobState === state && "page"}
           >
-            {numberText(summary[each])} {each}
+            {numberText(summary[jobState])} {jobState}
           </a>
         ))}
         {isEditing && (

@@ -31,21 +31,21 @@ import { backupLines } from "../values/backup-lines";
 import { prefixRange } from "../values/key-ranges";
 import { chosenOf, linkTo } from "../values/place-text";
 
-/** Measuring costs a member more than anything else on the page. */
-const PREFIXES_EVERY_MS = 60_000;
+/** The sizes of prefixes are polled rarely, because measuring them costs a member more than any other request of the web UI. */
+const PREFIXES_POLL_MS = 60_000;
 const LEASES_MAX = 10;
-const LEASES_EVERY_MS = 2000;
+const LEASES_POLL_MS = 2000;
 /** The list of all leases is read less often if it is longer than this. */
 const FEW_LEASES_MAX = 1000;
-const MANY_LEASES_EVERY_MS = 30_000;
+const MANY_LEASES_POLL_MS = 30_000;
 
-type Order = UsageTreeOptions["order"];
-const ORDERS = Object.keys(USAGE_ORDERS) as Order[];
+type SortOrder = UsageTreeOptions["order"];
+const SORT_ORDERS = Object.keys(USAGE_ORDERS) as SortOrder[];
 
 export function StorageView({ overview }: { readonly overview: Overview }): VNode {
-  const place = usePlace();
-  const { prefix = "" } = place;
-  const order = chosenOf(ORDERS, place.order);
+  const route = usePlace();
+  const { prefix = "" } = route;
+  const order = chosenOf(SORT_ORDERS, route.order);
   return (
     <>
       <div class="columns">
@@ -60,12 +60,12 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
       </div>
       {overview.details && <Quotas gauges={overview.details.quotas} />}
       <Card title="Largest prefixes">
-        <IfReadable range={prefixRange(prefix)} placeOf={(offered) => ({ view: "storage", prefix: offered })}>
+        <IfReadable range={prefixRange(prefix)} placeOf={(readablePrefix) => ({ view: "storage", prefix: readablePrefix })}>
           <Choice
             label="Sort by"
-            choices={ORDERS}
+            choices={SORT_ORDERS}
             chosen={order}
-            choose={(chosen) => adjustTo({ ...place, order: chosen })}
+            choose={(chosen) => adjustTo({ ...route, order: chosen })}
           />
           <Prefixes prefix={prefix} order={order} />
         </IfReadable>
@@ -83,14 +83,14 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
 
 function Space({ overview }: { readonly overview: Overview }): VNode {
   const { members, alarms } = overview;
-  const [fullest] = members.flatMap(({ state }) => state ?? []).sort((a, b) => b.usedBytes - a.usedBytes);
-  if (fullest === undefined)
+  const [largest] = members.flatMap(({ state }) => state ?? []).sort((a, b) => b.usedBytes - a.usedBytes);
+  if (largest === undefined)
     return (
       <Card title="Space">
         <p class="failure">No member answers this gateway, so the size and the alarms are unknown.</p>
       </Card>
     );
-  const { usedBytes, quotaBytes } = fullest;
+  const { usedBytes, quotaBytes } = largest;
   return (
     <Card title="Space">
       <p>
@@ -113,10 +113,10 @@ function Space({ overview }: { readonly overview: Overview }): VNode {
 
 function Quotas({ gauges }: { readonly gauges: readonly QuotaGauge[] }): VNode {
   const { head, rows } = quotaTable(gauges, ROWS_MAX);
-  const withBars = rows.map((cells, at) => [
+  const withBars = rows.map((cells, index) => [
     ...cells.slice(0, -1),
     <>
-      <progress aria-hidden value={gauges[at]!.used} max={gauges[at]!.limit} />{" "}
+      <progress aria-hidden value={gauges[index]!.used} max={gauges[index]!.limit} />{" "}
       <span class="share">{cells.at(-1)}</span>
     </>,
   ]);
@@ -146,10 +146,10 @@ function Backups({ details, time }: { readonly details: OverviewDetails; readonl
   );
 }
 
-function Prefixes({ prefix, order }: { readonly prefix: string; readonly order: Order }): VNode {
+function Prefixes({ prefix, order }: { readonly prefix: string; readonly order: SortOrder }): VNode {
   const measure = (signal: AbortSignal): Promise<UsageRow[]> =>
-    usageTree(prefix, { depthMax: 3, entriesMax: 10, order }, (part) => readUsage(part, "", signal));
-  const live = useLive(polled(measure, { everyMs: PREFIXES_EVERY_MS }), [prefix, order]);
+    usageTree(prefix, { depthMax: 3, entriesMax: 10, order }, (childPrefix) => readUsage(childPrefix, "", signal));
+  const live = useLive(polled(measure, { everyMs: PREFIXES_POLL_MS }), [prefix, order]);
   return (
     <Loaded live={live} to="measure the keys">
       {(rows) => (
@@ -184,25 +184,25 @@ function prefixCells(row: UsageRow, totalBytes: number): ComponentChildren[] {
 
 interface OldestLeases {
   readonly leases: readonly Lease[];
-  /** The last list of all leases. */
+  /** The result of the last listing of all leases. */
   readonly listed: { readonly count: number; readonly oldest: readonly string[]; readonly at: number };
 }
 
 async function readOldestLeases(signal: AbortSignal, last: OldestLeases | undefined): Promise<OldestLeases> {
-  let listed = last?.listed;
-  if (!listed || listed.count <= FEW_LEASES_MAX || Date.now() - listed.at >= MANY_LEASES_EVERY_MS) {
+  let listing = last?.listed;
+  if (!listing || listing.count <= FEW_LEASES_MAX || Date.now() - listing.at >= MANY_LEASES_POLL_MS) {
     const ids = await readLeaseIds(signal);
-    listed = { count: ids.length, oldest: ids.slice(0, LEASES_MAX), at: Date.now() };
+    listing = { count: ids.length, oldest: ids.slice(0, LEASES_MAX), at: Date.now() };
   }
-  const leases = await Promise.all(listed.oldest.map((id) => readLease(id, true, signal)));
-  return { listed, leases: leases.filter(({ leftSeconds }) => leftSeconds >= 0) };
+  const leases = await Promise.all(listing.oldest.map((id) => readLease(id, true, signal)));
+  return { listed: listing, leases: leases.filter(({ leftSeconds }) => leftSeconds >= 0) };
 }
 
 function Leases(): VNode {
-  const live = useLive(polled(readOldestLeases, { everyMs: LEASES_EVERY_MS }), []);
+  const live = useLive(polled(readOldestLeases, { everyMs: LEASES_POLL_MS }), []);
   return (
     <Loaded live={live} to="list the leases">
-      {({ leases, listed }) => (
+      {({ leases, listed: listing }) => (
         <>
           <Table
             head={["Lease", "Time left", "Keys", "First key"]}
@@ -213,10 +213,10 @@ function Leases(): VNode {
               numberText(keys.length),
               keys[0] && <a href={linkTo({ view: "keys", key: keys[0] })}>{keyLabel(keys[0])}</a>,
             ])}
-            empty={listed.count > LEASES_MAX ? "" : "There are no leases."}
+            empty={listing.count > LEASES_MAX ? "" : "There are no leases."}
           />
-          {listed.count > LEASES_MAX && (
-            <p class="quiet">These are the oldest of {numberText(listed.count)} leases.</p>
+          {listing.count > LEASES_MAX && (
+            <p class="quiet">These are the oldest of {numberText(listing.count)} leases.</p>
           )}
         </>
       )}

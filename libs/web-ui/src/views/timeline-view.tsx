@@ -8,7 +8,7 @@ import { Loaded } from "../parts/loaded";
 import { adjustTo, goTo, usePlace } from "../place";
 import { chosenOf } from "../values/place-text";
 
-const EVENTS_AT_ONCE = 100;
+const EVENTS_PER_PAGE = 100;
 
 const FILTERS: Readonly<Record<string, (event: ClusterEvent) => boolean>> = {
   everything: () => true,
@@ -23,9 +23,9 @@ const FILTERS: Readonly<Record<string, (event: ClusterEvent) => boolean>> = {
 };
 
 export function TimelineView(): VNode {
-  const place = usePlace();
-  const { rows = EVENTS_AT_ONCE } = place;
-  const filter = chosenOf(Object.keys(FILTERS), place.show);
+  const route = usePlace();
+  const { rows = EVENTS_PER_PAGE } = route;
+  const filter = chosenOf(Object.keys(FILTERS), route.show);
   return (
     <Card title="Timeline">
       <Choice
@@ -35,14 +35,14 @@ export function TimelineView(): VNode {
         choose={(show) => goTo({ view: "timeline", show })}
       />
       <Loaded live={useEvents()} to="read the timeline">
-        {(all) => {
-          const events = all.filter(FILTERS[filter]!).reverse();
+        {(allEvents) => {
+          const events = allEvents.filter(FILTERS[filter]!).reverse();
           return (
             <>
               <Events events={events.slice(0, rows)} />
               {events.length === 0 && <p class="quiet">The timeline has no such event.</p>}
               {events.length > rows && (
-                <button onClick={() => adjustTo({ ...place, rows: rows + EVENTS_AT_ONCE })}>
+                <button onClick={() => adjustTo({ ...route, rows: rows + EVENTS_PER_PAGE })}>
                   Show earlier events
                 </button>
               )}

@@ -30,9 +30,9 @@ export function WatchView(): VNode {
       </form>
       <IfReadable
         range={prefixRange(prefix)}
-        placeOf={(offered) => ({ view: "watch", prefix: offered, show: show ?? "changes" })}
+        placeOf={(readablePrefix) => ({ view: "watch", prefix: readablePrefix, show: show ?? "changes" })}
       >
-        {/* Nothing is watched unasked, because all changes of a busy store are a lot of work for a gateway. */}
+        {/** No watch starts until the user asks for it, because all changes of a busy store are a lot of work for a gateway. */}
         {show !== undefined && (
           <FromRevision prefix={prefix} agoMs={onlyDeletes ? Infinity : 0}>
             {(from) => <Changes prefix={prefix} from={from} onlyDeletes={onlyDeletes} />}
