@@ -19,11 +19,7 @@ export class RateLimit {
     this.#msPerToken = 1000 / options.perSecond;
   }
 
-  /**
-   * Returns the milliseconds until `key` has enough tokens, or 0 if it has them now.
-   *
-   * @returns The milliseconds until `key` has enough tokens; 0: it has them.
-   */
+  /** Returns the milliseconds until `key` has enough tokens, or 0 if it has them now. */
   waitMs(key: string, now: Instant, cost = 1): number {
     const untilFullMs = Math.max(0, (this.#fullAt.get(key) ?? now) - now);
     const spareTokensMs = Math.max(0, this.options.burst - cost) * this.#msPerToken;

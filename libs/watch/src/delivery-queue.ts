@@ -55,7 +55,7 @@ export class DeliveryQueue {
     return items;
   }
 
-  /** Marks deliveries up to `sequence` as consumed. @returns Whether a full queue has room again. */
+  /** Marks deliveries up to `sequence` as consumed. Returns whether that has unblocked a full queue. */
   acknowledge(sequence: number): boolean {
     const wasFull = this.isFull;
     for (let next = this.#unacknowledged.peek(); next !== undefined; next = this.#unacknowledged.peek()) {

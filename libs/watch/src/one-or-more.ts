@@ -11,11 +11,7 @@ export function adding<T>(values: OneOrMore<T> | undefined, value: T): OneOrMore
   return values instanceof Set ? values.add(value) : new Set([values, value]);
 }
 
-/**
- * Returns the set without `value`, which it must contain, or `undefined` if nothing is left. May modify `values`.
- *
- * @returns `undefined` if nothing is left.
- */
+/** Returns the set without `value`, which it must contain, or `undefined` if nothing is left. May modify `values`. */
 export function removing<T>(values: OneOrMore<T>, value: T): OneOrMore<T> | undefined {
   if (!(values instanceof Set)) return undefined;
   values.delete(value);

@@ -189,11 +189,7 @@ export class WatchSubscriber {
     return { kind: "items", items: forConsumer, delivery: this.#earlierDeliveries + sequence };
   }
 
-  /**
-   * Updates the watchers' state for one item, and returns the items that the consumer gets.
-   *
-   * @returns The items that the consumer gets.
-   */
+  /** Updates the watchers' state for one item, and returns the items that the consumer gets. */
   #processItem(item: WatchItem): readonly WatchItem[] {
     if (item.kind === "progress") return [item];
     if (item.kind === "events") return this.#processEvents(item);

@@ -36,11 +36,7 @@ export class WatcherIndex<T> {
     for (const range of ranges) this.delete(range, value);
   }
 
-  /**
-   * Calls `visitor` with every value whose range contains `key`, which is a binary string.
-   *
-   * @param key A binary string.
-   */
+  /** Calls `visitor` with every value whose range contains `key`, which is a binary string. */
   visit(key: string, visitor: (value: T) => void): void {
     visitAll(this.#byKey.get(key), visitor);
     this.#ranges.visit(key, visitor);

@@ -5,11 +5,7 @@ export class AnswerJoiner {
   readonly #parts: Uint8Array[] = [];
   #missingBytes = 0;
 
-  /**
-   * Adds a part, and returns the response if it is complete.
-   *
-   * @returns The response if it is complete.
-   */
+  /** Adds a part, and returns the response if it is complete. */
   add(bytes: Uint8Array, followingBytes = 0): Uint8Array | undefined {
     const isAnnounced = this.#parts.length === 0 || this.#missingBytes === bytes.length + followingBytes;
     invariant(isAnnounced, "the parts of an answer have the announced size");

@@ -100,11 +100,7 @@ export class WatchPermissions {
     this.#needsConfirmation = authVersion < authVersionOf(this.#access.state);
   }
 
-  /**
-   * Updates the users and roles from a node's response, and returns whether they have changed.
-   *
-   * @returns Whether users or roles have changed.
-   */
+  /** Updates the users and roles from a node's response, and returns whether they have changed. */
   learn({ users, isCurrent }: ToldUsers): boolean {
     this.#needsConfirmation = false;
     if (this.#encodedState !== undefined && equalBytes(users, this.#encodedState)) return false;

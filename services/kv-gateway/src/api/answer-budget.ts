@@ -160,11 +160,7 @@ export class AnswerBudget {
     }
   }
 
-  /**
-   * Serves one waiting response. Returns false if nothing can be done until a response grows or is released.
-   *
-   * @returns False if nothing can be done until a response grows or is released.
-   */
+  /** Serves one waiting response. Returns false if nothing can be done until a response grows or is released. */
   #serveNext(): boolean {
     const first = this.#first;
     if (first?.waiting !== undefined) {

@@ -25,7 +25,7 @@ export interface CallContext {
   readonly mayLag?: true;
   /** True: a large response may come in parts, see `CallOutcome` and `StreamSink`. Otherwise it is joined first. */
   readonly takesParts?: boolean;
-  /** Set if the call came in a client's batch of calls. A large response then comes with measured `parts`, see `BatchResponses`. `isFull` means that batches hold so much memory that smaller responses should stay at their members too. */
+  /** Set if the call came in a client's batch of calls. A large response then comes with measured `parts`, see `BatchResponseCollector`. `isFull` means that batches hold so much memory that smaller responses should stay at their members too. */
   readonly batch?: { readonly isFull: boolean };
   /** How a request in JSON is read, and its response written. Default: as in etcd. */
   readonly json?: (JsonInputOptions & JsonOutputOptions) | undefined;
@@ -77,11 +77,7 @@ export interface CallObserver {
 export interface WatchableRanges {
   /** True if the gateway knows this version of the users and roles. */
   knows(version: number | undefined): boolean;
-  /**
-   * Waits until the gateway knows this version of the users and roles, or the current one. Returns a function that cancels the wait.
-   *
-   * @returns A function that ends the wait.
-   */
+  /** Waits until the gateway knows this version of the users and roles, or the current one. Returns a function that cancels the wait. */
   whenCurrent(version: number | undefined, done: () => void): () => void;
   /** Returns the user who watches, if there is one. Must follow {@link whenCurrent}. */
   user(): string | undefined;
@@ -89,11 +85,7 @@ export interface WatchableRanges {
   refusalOfNew(range: KeyRange): FailureCode | undefined;
   /** Returns why the caller may no longer watch the range. */
   refusalOfOpen(range: KeyRange): FailureCode | undefined;
-  /**
-   * Subscribes to changes of users and roles. Returns a function that unsubscribes.
-   *
-   * @returns A function that ends the calls of `listener`.
-   */
+  /** Subscribes to changes of users and roles. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
 }
 

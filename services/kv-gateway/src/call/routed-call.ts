@@ -150,11 +150,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
   assumedCost = 0;
   /** The minimum cost that is assumed, unless the last call of this kind, connection and prefix was cheap. */
   assumedCostUnlessCheap = 0;
-  /**
-   * Set if the write must be checked right before it is sent. Returns the failure if it is refused.
-   *
-   * @returns Why it is refused.
-   */
+  /** Set if the write must be checked right before it is sent. Returns the failure if it is refused. */
   lastCheck: (() => RequestFailure | undefined) | undefined;
   /** The bytes that the write has stored beyond those of its request. Set with the response. */
   rewrittenBytes = 0;

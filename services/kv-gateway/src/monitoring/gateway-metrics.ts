@@ -18,7 +18,7 @@ export class GatewayMetrics {
   #status: NodeStatus | undefined;
   /**
    * The member that etcd's metrics about itself describe: the home member. Without one it is the first leader, for as long as that member
-   * answers: counters of different members would look like jumps.
+   * responds: counters of different members would look like jumps.
    */
   #member: MemberId | undefined;
   /** Whether the known leader responded at the last {@link collect}. Without requests a gateway doesn't notice that it is gone. */

@@ -70,14 +70,14 @@ export class GatewayReporter {
   }
 
   #report(): void {
-    const { offerNote: setReportProvider } = this.options;
+    const { offerNote: setStatusReportSource } = this.options;
     const { homeMember } = this.gateway.directory;
     this.certificates.readIfDue();
     const members = [...(homeMember === undefined ? [] : [homeMember]), ...this.gateway.directory.all];
     const member = members[this.#failures % members.length];
     if (member === undefined) return;
     this.#reportRefusals(member);
-    if (setReportProvider !== undefined) return;
+    if (setStatusReportSource !== undefined) return;
     const report = this.#buildReport();
     const at = this.clock.now();
     if (report.json === this.#lastStored?.json && at - this.#lastStored.at < REPEAT_MS) return;

@@ -40,11 +40,7 @@ export class LeaderView {
     return this.#leader !== undefined && this.#reports.get(member)?.leader === this.#leader.member;
   }
 
-  /**
-   * Adds a node's report. Returns whether the leader or its term changed.
-   *
-   * @returns Whether the leader or its term changed.
-   */
+  /** Adds a node's report. Returns whether the leader or its term changed. */
   learn(report: LeaderReport): boolean {
     if (isLateNotice(report, this.#reports.get(report.sender))) return false;
     const { sender, term, leader } = report;

@@ -258,11 +258,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.postTurn();
   }
 
-  /**
-   * Fails the calls that the leader has left out as stale, and returns the batch of the others.
-   *
-   * @returns The batch of the others.
-   */
+  /** Fails the calls that the leader has left out as stale, and returns the batch of the others. */
   #refuseStale(batch: Batch, stale: StaleCommands): Batch {
     const { term } = batch.leader;
     this.#stamps.learn(term, stale.generation);

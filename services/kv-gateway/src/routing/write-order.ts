@@ -35,11 +35,7 @@ function needsOrdering({ address, request, kind }: WriteCall): boolean {
   return address !== undefined && (request !== undefined || kind === "lease-revoke");
 }
 
-/**
- * Returns the keys of a write, or `undefined` unless it names each of them singly.
- *
- * @returns `undefined` unless the write names each of its keys.
- */
+/** Returns the keys of a write, or `undefined` unless it names each of them singly. */
 function singleKeysOf({ request }: WriteCall): readonly string[] | undefined {
   if (request === undefined) return undefined;
   const keys: string[] = [];

@@ -52,11 +52,7 @@ export const AUDIT_SETTINGS = {
 
 const KINDS = ["write", "read", "renew", "login", "admin", "denied"];
 
-/**
- * Returns one sentence for each audit setting that has no effect.
- *
- * @returns One sentence for each setting that has no effect.
- */
+/** Returns one sentence for each audit setting that has no effect. */
 export function checkAuditSettings({
   auditLog,
   auditLogRequests,

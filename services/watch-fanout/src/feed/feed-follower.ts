@@ -110,7 +110,7 @@ export class FeedFollower {
     return this.#followed;
   }
 
-  /** Whether a node is followed and has answered lately. */
+  /** Whether a node is followed and has responded recently. */
   get isFed(): boolean {
     const { clock } = this.dependencies;
     return (

@@ -15,7 +15,7 @@ const READ_TIMEOUT_MS = { min: 2000, max: 60_000 };
 /** How many empty reads the home member gets to catch up, which is about five seconds. Reads are counted, not time, because this process may have been paused. */
 const EMPTY_HOME_READS_MAX = 50;
 
-/** For how long the home member isn't asked for revisions that it has lacked, and for any after a failure. */
+/** How long the home member is avoided: for the revisions that it has lacked, and for all revisions after a failure. */
 const AVOID_HOME_MS = { lacking: 1000, failed: 30_000 };
 
 type Compacted = HistoryQuery & { readonly compactRevision: Revision };
@@ -125,11 +125,7 @@ export class HistoryReader {
     return from.main < this.#homeMissing.from || clock.now() >= this.#homeMissing.until;
   }
 
-  /**
-   * Records which revisions the home member lacks, and returns whether its response makes progress.
-   *
-   * @returns Whether its response leads on.
-   */
+  /** Records which revisions the home member lacks, and returns whether its response makes progress. */
   #acceptHomeResponse({ from }: HistoryQuery, answer: HistoryResponse | undefined): boolean {
     const now = this.dependencies.clock.now();
     if (answer?.kind === "compacted") return true;

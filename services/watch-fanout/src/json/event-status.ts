@@ -57,11 +57,7 @@ export function eventStatus(
   return only.length > 0 ? { ...on, only } : { event_subjects: "off", reason: OUTSIDE_PREFIXES_REASON, subject };
 }
 
-/**
- * Parses the key range of a status request. Returns `undefined` for every key.
- *
- * @returns `undefined` for every key.
- */
+/** Parses the key range of a status request. Returns `undefined` for every key. */
 function parseRange(payload: Uint8Array, encoding: JsonEncoding): KeyRange | undefined {
   if (payload.length === 0) return undefined;
   const { range } = readJsonRequest(payload, encoding).spec;

@@ -24,11 +24,7 @@ export class JsonRequests {
     private readonly publishing: () => Publishing,
   ) {}
 
-  /**
-   * Handles a request for a watch in JSON. Returns false if the request is in protobuf.
-   *
-   * @returns False if the request is in protobuf.
-   */
+  /** Handles a request for a watch in JSON. Returns false if the request is in protobuf. */
   open(message: InboundMessage, inbox: string, application: Application): boolean {
     const encoding = jsonEncodingOf(message);
     if (encoding === undefined) return false;

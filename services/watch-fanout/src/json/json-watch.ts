@@ -49,11 +49,7 @@ export class JsonWatch {
     return this.#bytes >= this.options.watchBytes;
   }
 
-  /**
-   * Yields the messages to send for an item, in order.
-   *
-   * @returns The messages to send, in order.
-   */
+  /** Yields the messages to send for an item, in order. */
   *messages(item: WatchItem, origin: WatchOrigin, traces?: RevisionTraces): Generator<string, void> {
     switch (item.kind) {
       case "created":

@@ -30,11 +30,7 @@ export interface JsonHeartbeat {
 }
 
 export interface JsonWatchesDependencies {
-  /**
-   * Publishes a message without splitting it. Returns false if it is larger than the broker allows.
-   *
-   * @returns False if it is larger than the broker allows.
-   */
+  /** Publishes a message without splitting it. Returns false if it is larger than the broker allows. */
   readonly publishJson: (inbox: string, payload: Uint8Array, encoding: JsonEncoding) => boolean;
   /** Sends a heartbeat, and reports with "json-heartbeat" whether anybody subscribes to the inbox. */
   readonly sendHeartbeat: (heartbeat: JsonHeartbeat) => void;
@@ -96,11 +92,7 @@ export class JsonWatches {
     for (const [stream, { application }] of this.#watches) yield [stream, application];
   }
 
-  /**
-   * Opens a stream for a watch. Returns the stream, and the command that creates its watcher.
-   *
-   * @returns The stream, and the command that creates its watcher.
-   */
+  /** Opens a stream for a watch. Returns the stream, and the command that creates its watcher. */
   open(
     hub: WatchHub,
     { request, inbox, application }: Omit<JsonOpenMessage, "kind">,
@@ -124,11 +116,7 @@ export class JsonWatches {
     return { stream, create: { kind: "create", watcher: WATCHER, spec, next: from.revision, seen } };
   }
 
-  /**
-   * Refuses a watch. With the code UNAVAILABLE, the client should retry, maybe at another fan-out.
-   *
-   * @param code With UNAVAILABLE, the client should ask again, maybe another fan-out.
-   */
+  /** Refuses a watch. With the code UNAVAILABLE, the client should retry, maybe at another fan-out. */
   refuse({ inbox, request }: Pick<JsonOpenMessage, "inbox" | "request">, refusal: Refusal): void {
     this.#send({ inbox, encoding: request.encoding }, refusalOf(request, refusal));
   }

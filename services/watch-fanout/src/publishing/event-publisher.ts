@@ -128,11 +128,7 @@ export class EventPublisher {
     this.hubLost();
   }
 
-  /**
-   * Publishes an item, and returns the revision up to which events were sent with it.
-   *
-   * @returns The revision up to which events were sent, including this item.
-   */
+  /** Publishes an item, and returns the revision up to which events were sent with it. */
   #publish(item: WatchItem, sent: Revision): Revision {
     switch (item.kind) {
       case "created":

@@ -81,11 +81,7 @@ export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
   /** Default: watchers may take any memory. */
   readonly clientMemory?: ClientMemory | undefined;
   readonly publish: (subject: string, payload: Payload, headers?: Headers) => void;
-  /**
-   * Publishes a message without splitting it. Returns false if it is larger than the broker allows.
-   *
-   * @returns False if it is larger than the broker allows.
-   */
+  /** Publishes a message without splitting it. Returns false if it is larger than the broker allows. */
   readonly publishWhole: (subject: string, payload: Uint8Array) => boolean;
   readonly tell: (message: JsonWatchesMessage | WatchersCountedMessage) => void;
   readonly refuse: (reply: string, refusal: Refusal) => void;

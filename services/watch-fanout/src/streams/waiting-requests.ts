@@ -4,11 +4,7 @@ import type { WatchCommand } from "@quorate/watch";
 interface WaitingRequest {
   readonly requested: number;
   readonly bytes: number;
-  /**
-   * Executes the request, given the revision that the store had reached after it arrived.
-   *
-   * @param revision The revision that the store had reached after the request.
-   */
+  /** Executes the request, given the revision that the store had reached after it arrived. */
   readonly carryOut: (revision: Revision) => void;
 }
 

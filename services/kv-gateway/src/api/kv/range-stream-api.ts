@@ -9,7 +9,7 @@ import type { KvApi } from "./kv-api";
 import { RangeSlices, type RangeSlicesListener } from "./range-slices";
 
 /**
- * etcd 3.7's `RangeStream`: answers one request in chunks, as fast as the caller reads. The chunks merge to the response of Range. Node,
+ * etcd 3.7's `RangeStream`: responds to one request in chunks, as fast as the caller reads. The chunks merge to the response of Range. Node,
  * broker and gateway never hold more than one chunk.
  */
 export function rangeStreamMethod(kv: KvApi): StreamMethod {

@@ -135,11 +135,7 @@ export class SnapshotStream {
     }
   }
 
-  /**
-   * Opens the state of the first candidate that can provide it. Returns `undefined` if no member responds.
-   *
-   * @returns `undefined` if no member answers.
-   */
+  /** Opens the state of the first candidate that can provide it. Returns `undefined` if no member responds. */
   async #openAny(mustBeConfirmed: boolean): Promise<StateChunks | RequestFailure | undefined> {
     let busy = false;
     for (const member of this.options.candidates) {

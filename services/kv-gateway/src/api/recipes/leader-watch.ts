@@ -92,11 +92,7 @@ export class LeaderWatch {
     this.#wake();
   }
 
-  /**
-   * Queues the events of a response. Returns false if the stream has to wait until they were read.
-   *
-   * @returns false if the stream has to wait until the events were read.
-   */
+  /** Queues the events of a response. Returns false if the stream has to wait until they were read. */
   #receive(bytes: Uint8Array): boolean {
     const response = decodeMessage("WatchResponse", etcdserverpb.WatchResponse, new Uint8Array(bytes));
     if (this.#refusal !== undefined) {

@@ -28,11 +28,7 @@ export class ProgressRequests {
     this.askFanout();
   }
 
-  /**
-   * Handles a progress response of the fan-out. Returns true if it is new enough to be sent to the client.
-   *
-   * @returns True if the client may get it.
-   */
+  /** Handles a progress response of the fan-out. Returns true if it is new enough to be sent to the client. */
   answered(revision: number): boolean {
     const isNewEnough = (this.#revisions[0] ?? 0) <= revision;
     this.#revisions = this.#revisions.filter((needed) => needed > revision);

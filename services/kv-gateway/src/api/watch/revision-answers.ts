@@ -15,11 +15,7 @@ export type AnswerForm =
   /** One response, which is written in parts or all at once. */
   | { readonly kind: "parts" | "whole" };
 
-/**
- * Encodes events without the other fields of their response. Returns one array for each fragment, or one for all events.
- *
- * @returns One array for each fragment, or one for all events.
- */
+/** Encodes events without the other fields of their response. Returns one array for each fragment, or one for all events. */
 export function encodeEvents(events: readonly Uint8Array[], form: AnswerForm): Uint8Array[] {
   const runs = form.kind === "fragments" ? fragmentsOf(events, form.bytesMax) : [events];
   return runs.map(encodeWatchEvents).filter(({ length }) => length > 0);

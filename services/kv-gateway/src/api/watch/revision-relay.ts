@@ -76,11 +76,7 @@ export class RevisionRelay {
     this.dependencies.arrived();
   }
 
-  /**
-   * Queues the parts for these events. Returns false if the events differ in size from those of the first read.
-   *
-   * @returns False if the events differ in size from those of the first reading.
-   */
+  /** Queues the parts for these events. Returns false if the events differ in size from those of the first read. */
   #queueEvents(arrived: readonly Uint8Array[]): boolean {
     const { answers: builder } = this.options;
     // A fan-out that has the revision in memory may send later revisions with it.

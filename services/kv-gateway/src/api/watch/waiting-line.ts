@@ -1,10 +1,6 @@
 import { Deque } from "@quorate/base";
 
-/**
- * A function that starts a wait, and calls `done` when it is over, possibly at once. It returns a function that cancels the wait.
- *
- * @returns A function that cancels it.
- */
+/** A function that starts a wait, and calls `done` when it is over, possibly at once. It returns a function that cancels the wait. */
 export type Wait = (done: () => void) => () => void;
 
 /** Returns a wait that begins `second` when `first` has ended. */

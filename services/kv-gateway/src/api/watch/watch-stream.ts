@@ -46,17 +46,9 @@ import { costOfItems, untilTurn, type WatchTurns } from "./watch-turns";
 export interface WatchSink {
   /** True if a response may be written in parts. */
   readonly takesParts?: boolean | undefined;
-  /**
-   * Writes an encoded WatchResponse, like `StreamSink.send`. Returns false if the stream should wait for `drained`.
-   *
-   * @returns false if the stream should wait for `drained`.
-   */
+  /** Writes an encoded WatchResponse, like `StreamSink.send`. Returns false if the stream should wait for `drained`. */
   write(answer: Uint8Array, followingBytes?: number): boolean;
-  /**
-   * Writes as many of the responses as the client's buffer takes. Returns false if the stream should wait for `drained`.
-   *
-   * @returns The same as `write`.
-   */
+  /** Writes as many of the responses as the client's buffer takes. Returns false if the stream should wait for `drained`. */
   writeShared(shared: SharedMessages): boolean;
   /** Ends the stream. Nothing is written afterwards. */
   fail(failure: RequestFailure): void;

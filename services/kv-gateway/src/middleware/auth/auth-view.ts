@@ -69,11 +69,7 @@ export class AuthView {
     return this.#access;
   }
 
-  /**
-   * Calls `listener` after each change of users or roles, and when authentication is turned on or off. Returns a function that unsubscribes.
-   *
-   * @returns A function that ends this.
-   */
+  /** Calls `listener` after each change of users or roles, and when authentication is turned on or off. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

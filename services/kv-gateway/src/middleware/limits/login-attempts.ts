@@ -13,11 +13,7 @@ export class LoginAttempts {
 
   constructor(private readonly clock: Clock) {}
 
-  /**
-   * Returns the milliseconds until this client may try again, or 0 if it may now.
-   *
-   * @returns The milliseconds until this client may try again; 0: now.
-   */
+  /** Returns the milliseconds until this client may try again, or 0 if it may now. */
   waitMs(user: string, address: string): number {
     const now = this.clock.now();
     return Math.max(this.#byUser.waitMs(keyOf(user, address), now), this.#byAddress.waitMs(address, now));

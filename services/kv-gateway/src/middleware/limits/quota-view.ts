@@ -33,11 +33,7 @@ export class QuotaView {
     private readonly linearizable: ActorRef<ReadCall>,
   ) {}
 
-  /**
-   * Calls `listener` after each change. Returns a function that unsubscribes.
-   *
-   * @returns A function that ends this.
-   */
+  /** Calls `listener` after each change. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

@@ -128,11 +128,7 @@ export class CallMeter {
     if (names.showsAllCodes) for (const code of GO_CODE_NAMES.keys()) this.#handledCounter(code);
   }
 
-  /**
-   * Counts the start of a call, and returns the start time for {@link end}.
-   *
-   * @returns The start time, for {@link end}.
-   */
+  /** Counts the start of a call, and returns the start time for {@link end}. */
   start(): Instant {
     this.#started.value += 1;
     return this.dependencies.clock.now();
