@@ -43,15 +43,15 @@ import {
   type StartSettings,
 } from "./start-settings";
 
-/** The options of a raft-node that knows who it is. */
+/** The options of a raft-node once the lifecycle has determined its member id and cluster id. */
 export interface NodeOptions extends GivenNodeOptions {
   readonly memberId: MemberId;
   readonly clusterId: bigint;
-  /** What the member's record adds to the cluster id. Default: no mark, and no ancestors. */
+  /** The lineage from the member's record, without the cluster id. Default: no nonce and no ancestors. */
   readonly lineage?: Omit<Lineage, "clusterId"> | undefined;
 }
 
-/** The validated options of a raft-node. Times are in milliseconds. */
+/** The validated options of a raft-node, as the user has given them. Times are in milliseconds. */
 export interface GivenNodeOptions extends BrokerSettings, LogSettings, TlsSettings, Partial<StartSettings> {
   readonly name: string;
   readonly cluster: ClusterName;
@@ -65,27 +65,27 @@ export interface GivenNodeOptions extends BrokerSettings, LogSettings, TlsSettin
    * `startup/force-new-cluster/`.
    */
   readonly forceNewCluster: boolean;
-  /** It is part of `quorate member`. Its broker keeps former members away. */
+  /** True if the raft-node runs inside `quorate member`, whose broker rejects former members. */
   readonly isInMember?: boolean;
   /** The entry whose failing requests the operator voids. See `apply/`. */
   readonly voidEntry?: number | undefined;
   readonly clientUrls: readonly string[];
-  /** Empty: the URLs of the brokers are shown. */
+  /** The advertised peer URLs. If there are none, the member list shows the URLs of the brokers. */
   readonly peerUrls: readonly string[];
-  /** See `DIRECT_SETTINGS`. */
+  /** Whether members use direct links beside the broker. See `DIRECT_SETTINGS`. */
   readonly directConnections: string;
-  /** See `memoryBudget`. */
+  /** The memory limit of the process in bytes. See `memoryBudget`. */
   readonly memoryLimit?: number | undefined;
   readonly electionTimeoutMs: number;
   readonly applyBacklogMax: number;
   readonly readsMax: number;
-  /** `undefined`: history is kept until a client compacts. */
+  /** The automatic compaction. `undefined`: history is kept until a client compacts. */
   readonly autoCompaction: AutoCompaction | undefined;
-  /** Infinity: no quota. */
+  /** The storage quota. Infinity: no quota. */
   readonly quotaBytes: number;
   readonly alarmClear: AlarmClearing;
   readonly autoHeal: boolean;
-  /** A duration, such as "1m". */
+  /** How long a voter must be unresponsive before a spare replaces it, such as "1m". */
   readonly autoHealAfter: string;
   readonly autoHealLimit: number;
   readonly site?: string | undefined;
@@ -95,20 +95,20 @@ export interface GivenNodeOptions extends BrokerSettings, LogSettings, TlsSettin
   /** What this member asks to be if the cluster has no member of its name. */
   readonly requestedRole: RequestedRole;
   readonly brokerWaitMs: number;
-  /** See RaftOptions. */
+  /** How many applied log entries, and bytes of them, are kept for followers that lag. See `RaftOptions`. */
   readonly logKeepEntries: number;
   readonly logKeepBytes: number;
-  /** "strict": the anchor is written before each acknowledgement. */
+  /** When the anchor file is synced. "strict": before each acknowledgement. */
   readonly anchor: "lagging" | "strict";
   readonly snapshotBytesPerSecond: number;
-  /** See Ballast. 0: none. */
+  /** The size of the ballast file, which reserves disk space. 0: no file. */
   readonly ballastBytes: number;
-  /** `undefined`: never. */
+  /** How often the leader compares the hashes of all members. `undefined`: never. */
   readonly corruptCheckMs: number | undefined;
   readonly initialCorruptCheck: "on" | "off";
-  /** `undefined`: never. */
+  /** The time in which the scrub reads all data once. `undefined`: no scrub. */
   readonly scrubIntervalMs: number | undefined;
-  /** Empty: no pages are served. */
+  /** The URLs of the health and metrics endpoints. Empty: they are not served. */
   readonly listenMetricsUrls: readonly string[];
 }
 
@@ -123,9 +123,9 @@ const initialMember = matching(
   /[A-Za-z0-9_.-]{1,64}(?:=(?:[0-9a-fA-F]{1,16}|https?:\/\/[^\s=/]+:\d+))?/,
   "NAME, NAME=PEER_URL or NAME=ID, with a name of letters, digits, _, . and -",
 );
-/** A member's `--join` takes peer URLs. On shared brokers they are only names, so any of them means yes. */
-const joinWord = matching(/true|false|1|0|https?:\/\/\S+/, "true or false").transform(
-  (word) => word !== "false" && word !== "0",
+/** The schema of `--join`. In `quorate member` that flag takes peer URLs. On shared brokers these are only names, so any URL means true. */
+const joinValue = matching(/true|false|1|0|https?:\/\/\S+/, "true or false").transform(
+  (value) => value !== "false" && value !== "0",
 );
 
 /** The options that `quorate member` has under the same names. */
@@ -294,7 +294,7 @@ const NODE_OPTIONS = {
     description: "All initial members, the same for each of them; this member alone unless given",
   },
   join: {
-    schema: joinWord.optional(),
+    schema: joinValue.optional(),
     preset: "true",
     description:
       "In place of --initial-cluster: without data, this member adds itself to the cluster that runs on the brokers. Its members need --auto-heal, and --join turns it on for this member",
@@ -363,7 +363,7 @@ function checkNames(options: OptionsOf<typeof NODE_OPTIONS>): string[] {
     ];
   const founders = initialMembersOf(initialCluster, cluster);
   if (
-    (["name", "id"] as const).some((key) => new Set(founders.map((one) => one[key])).size < founders.length)
+    (["name", "id"] as const).some((key) => new Set(founders.map((member) => member[key])).size < founders.length)
   )
     return ["--initial-cluster names a member or a peer URL twice"];
   if (state === "new" && options.join !== true && !founders.some((founder) => founder.name === name))
@@ -396,27 +396,27 @@ function checkIds(memberId: string, options: OptionsOf<typeof NODE_OPTIONS>): st
  * @throws {InformationRequest} for `--help` and `--version`.
  */
 export function parseNodeOptions(argv: readonly string[], env: Environment): GivenNodeOptions {
-  const { memberId, clusterId, ...given } = parse(argv, env);
-  const { name, cluster, peerUrls, join: mustJoin = false } = given;
+  const { memberId, clusterId, ...parsed } = parse(argv, env);
+  const { name, cluster, peerUrls, join: mustJoin = false } = parsed;
   const givenIds =
     memberId === undefined
       ? undefined
       : { memberId: parseHexId(memberId), clusterId: parseHexId(clusterId!) };
-  const state = mustJoin ? "join" : (given.initialClusterState ?? (givenIds ? "existing" : "new"));
-  const initialCluster = initialMembersOf(given.initialCluster ?? (state === "new" ? [name] : []), cluster);
+  const state = mustJoin ? "join" : (parsed.initialClusterState ?? (givenIds ? "existing" : "new"));
+  const initialCluster = initialMembersOf(parsed.initialCluster ?? (state === "new" ? [name] : []), cluster);
   return {
-    ...given,
-    ...storeOptionsOf(given),
+    ...parsed,
+    ...storeOptionsOf(parsed),
     givenIds,
     mustJoin,
     initialCluster,
     initialClusterState: state,
-    autoHeal: given.autoHeal || mustJoin,
+    autoHeal: parsed.autoHeal || mustJoin,
     // With ids in its flags, a standby that a person has removed does not add itself again.
-    requestedRole: givenIds === undefined || mustJoin ? requestedRoleOf(given) : "return",
+    requestedRole: givenIds === undefined || mustJoin ? requestedRoleOf(parsed) : "return",
     cluster: parseClusterName(cluster),
-    listenMetricsUrls: given.listenMetricsUrls ?? [],
-    clientUrls: given.clientUrls ?? [],
+    listenMetricsUrls: parsed.listenMetricsUrls ?? [],
+    clientUrls: parsed.clientUrls ?? [],
     peerUrls: peerUrls ?? initialCluster.find((founder) => founder.name === name)?.peerUrls ?? [],
   };
 }
@@ -424,14 +424,14 @@ parseNodeOptions.variables = parse.variables;
 
 /** Returns one sentence for each of {@link NODE_SETTINGS} that can't be used. */
 export function checkNodeSettings(settings: NodeSettings): string[] {
-  const isTime = (parseDurationMs(settings.autoHealAfter) ?? 0) >= EVERY_MS_MIN;
-  const problems = isTime ? [] : ["--auto-heal-after needs a time such as 30s or 10m, 1s at least"];
+  const isValidDuration = (parseDurationMs(settings.autoHealAfter) ?? 0) >= INTERVAL_MS_MIN;
+  const problems = isValidDuration ? [] : ["--auto-heal-after needs a time such as 30s or 10m, 1s at least"];
   for (const name of ["corruptCheckTime", "scrubInterval"] as const)
     if (parseDurationMs(settings[name]) === undefined)
       problems.push(`--${flagName(name)} needs a time such as 30m or 24h, or 0`);
   const witnessProblem = settings.witness === undefined ? undefined : addressProblem(settings.witness);
   if (witnessProblem !== undefined) problems.push(`--witness: ${witnessProblem}`);
-  if (autoCompactionOf(settings) !== "invalid") return problems;
+  if (readAutoCompaction(settings) !== "invalid") return problems;
   return [
     ...problems,
     settings.autoCompactionMode === "revision"
@@ -440,7 +440,7 @@ export function checkNodeSettings(settings: NodeSettings): string[] {
   ];
 }
 
-/** Members talk through the broker, so its address is shown if they have no peer URL. Credentials are left out. */
+/** Returns the peer URLs for the member list. Members talk through the broker, so its address is shown if they have no peer URL. Credentials are left out. */
 export function shownPeerUrls({
   peerUrls,
   natsUrl,
@@ -460,27 +460,31 @@ export function storeOptionsOf(
   | "initialCorruptCheck"
   | "scrubIntervalMs"
 > {
-  const autoCompaction = autoCompactionOf(settings);
+  const autoCompaction = readAutoCompaction(settings);
   return {
     autoCompaction: autoCompaction === "invalid" ? undefined : autoCompaction,
     quotaBytes: settings.quotaBackendBytes < 0 ? Infinity : settings.quotaBackendBytes || DEFAULT_QUOTA_BYTES,
     logKeepEntries: settings.snapshotCatchupEntries,
-    corruptCheckMs: everyMsOf(settings.corruptCheckTime),
+    corruptCheckMs: parseIntervalMs(settings.corruptCheckTime),
     initialCorruptCheck: ["on", "true"].includes(settings.initialCorruptCheck) ? "on" : "off",
-    scrubIntervalMs: everyMsOf(settings.scrubInterval),
+    scrubIntervalMs: parseIntervalMs(settings.scrubInterval),
   };
 }
 
-function autoCompactionOf(settings: NodeSettings): ReturnType<typeof parseAutoCompaction> {
+function readAutoCompaction(settings: NodeSettings): ReturnType<typeof parseAutoCompaction> {
   const { autoCompactionMode: mode, autoCompactionRetention: retention } = settings;
   const isSpace = retention === undefined && settings.defaultAutoCompactionMode === "space";
   return parseAutoCompaction(mode ?? (isSpace ? "space" : "periodic"), retention);
 }
 
-const EVERY_MS_MIN = 1000;
+const INTERVAL_MS_MIN = 1000;
 
-/** @returns `undefined` for "0", which means never. */
-function everyMsOf(given: string): number | undefined {
-  const everyMs = parseDurationMs(given) ?? 0;
-  return everyMs === 0 ? undefined : Math.max(EVERY_MS_MIN, everyMs);
+/**
+ * Parses an interval, and raises it to the minimum.
+ *
+ * @returns `undefined` for "0", which means never.
+ */
+function parseIntervalMs(duration: string): number | undefined {
+  const everyMs = parseDurationMs(duration) ?? 0;
+  return everyMs === 0 ? undefined : Math.max(INTERVAL_MS_MIN, everyMs);
 }

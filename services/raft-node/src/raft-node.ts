@@ -65,13 +65,13 @@ export interface RaftNodeOptions extends ConsensusOptions {
   readonly healing: Pick<HealerOptions, "spareAfterMs" | "perHourMax" | "founders">;
   /** Whether this member comes back by itself after it was replaced. */
   readonly autoHeal: boolean;
-  /** Default: no site, and the usual priority. */
+  /** This member's site and leader priority. Default: no site, and the usual priority. */
   readonly placement?: Placement | undefined;
   /** The address of `--witness`. */
   readonly witness?: string | undefined;
   /** `undefined`: only clients compact. */
   readonly autoCompaction: AutoCompaction | undefined;
-  /** Shown in its status until the next start. */
+  /** The unsafe options of this start. The status shows them until the next start. */
   readonly unsafeOptions: readonly string[];
   /** The product's version, shown in its status. */
   readonly version: string;
@@ -97,14 +97,14 @@ export interface RaftNodeDependencies
     Pick<SiteOrdersDependencies, "failover">,
     Pick<NodeWitnessDependencies, "witness">,
     Pick<NodeServerDependencies, "waits" | "backupsReported" | "backupMemory"> {
-  /** The facts that the process knows. The node adds its own. */
+  /** Returns the part of the machine's status that the process knows. The node adds its own part. */
   readonly machine: () => Omit<
     ReturnType<NodeServerDependencies["machine"]>,
     "space" | "spares" | "absences" | "sites" | "standbys"
   >;
   /** Another connection to the broker, for fan-outs, snapshots and large responses, so that they don't hold up Raft. */
   readonly feedTransport: Transport;
-  /** This member was removed, and no election needs its vote: the process must end. May be called again before the end. */
+  /** Called when this member was removed, and no election needs its vote: the process must exit. It may be called again before that. */
   readonly removed: (why: string) => void;
   /** Returns the milliseconds since 1970. */
   readonly wallClock: () => number;
@@ -114,18 +114,18 @@ export interface RaftNodeDependencies
   readonly liveBytes?: () => number;
   /** How old the revisions are at the start, oldest first. Default: unknown. */
   readonly historyAges?: readonly RevisionAge[];
-  /** Default: none is kept. */
+  /** Records the cluster's events and the times of revisions. Default: none is kept. */
   readonly timeline?: Timeline;
   /** Raft stands still until {@link RaftNode.release}: this member neither votes nor leads, and stores nothing. Default: no. */
   readonly isFenced?: boolean;
-  /** The state differs from that of the other members: this member must fence itself. Called again until it does. */
+  /** Called when the state differs from that of the other members: this member must fence itself. It is called again until it does. */
   readonly damaged: (why: string) => void;
 }
 
 /** What a member counts since its start. */
 export interface NodeCounts extends Readonly<ReadCounts> {
   readonly traffic: PeerTraffic;
-  /** See `PeerLink`. */
+  /** The members to which messages go over a direct link. See `PeerLink`. */
   readonly directPeers: readonly MemberId[];
   /** Reads that gateways requested. */
   readonly reads: number;
@@ -134,9 +134,10 @@ export interface NodeCounts extends Readonly<ReadCounts> {
 
 /** How often the leader looks for expired leases (etcd: 500 ms). A lease may outlive its TTL by as much. */
 const LEASE_SCAN_MS = 500;
+/** After this many slow ticks without a leader, a member that waits for the source of a recovery opens its server. */
 const SOURCE_WAIT_TICKS = 3000 / LEASE_SCAN_MS;
-/** A transfer continues after a pause for nearly as long as its sender keeps the view. */
-const SNAPSHOT_TIMES = { answerMs: 2000, giveUpMs: 25_000 };
+/** The timeouts of a snapshot fetch. A transfer survives a pause for nearly as long as its sender keeps the view open. */
+const SNAPSHOT_TIMEOUTS = { answerMs: 2000, giveUpMs: 25_000 };
 
 /**
  * One member: the actors of a raft-node, with the transport, disk and clock that it is given. Requests take these
@@ -160,7 +161,7 @@ export class RaftNode {
   readonly #consensus: Consensus;
   readonly #removalHandshake: RemovalHandshake;
   readonly #attributes: AttributePublisher;
-  readonly #versionRaise: ClusterVersionRaise;
+  readonly #versionRaiser: ClusterVersionRaise;
   readonly #healer: Healer;
   readonly #sites: SiteOrders;
   readonly #witness: NodeWitness;
@@ -169,7 +170,7 @@ export class RaftNode {
   readonly #hashCheck: HashCheck;
   /** Completed scrubs since the start. */
   readonly #scrubs = { state: 0, log: 0 };
-  readonly #applyFailures: ApplyFailures;
+  readonly #applyFailureHandler: ApplyFailures;
   readonly #largeAnswers: LargeAnswers;
   readonly #server: NodeServer;
   readonly #feed: FeedServer;
@@ -177,12 +178,12 @@ export class RaftNode {
   readonly #snapshots: RelayServer;
   readonly #backups: RelayServer;
   readonly #fetcher: SnapshotFetcher;
-  /** For leases, the quota and other work that is less urgent than Raft. */
+  /** Drives leases, the quota and other work that is less urgent than Raft. */
   readonly #slowTicker: Ticker;
   readonly #parts: NodeParts;
   #serving = false;
-  /** False until the state is the cluster's: it has the members from the log or a snapshot, and is past a jump of the revision. */
-  #hasCluster = false;
+  /** False until the state is the cluster's: it has the members from the log or a snapshot, and is past a revision jump. */
+  #hasClusterState = false;
   #isLeaving = false;
   #statusOpen = false;
   #ticksWithoutSource = 0;
@@ -199,7 +200,8 @@ export class RaftNode {
     private readonly dependencies: RaftNodeDependencies,
   ) {
     const { transport, feedTransport, subjects, clock, scheduler, logger, tracer } = dependencies;
-    const applier = (this.#applier = new ApplyBatcher(dependencies));
+    const applier = new ApplyBatcher(dependencies);
+    this.#applier = applier;
     const { start, position, membership, condition, damaged, removed } = dependencies;
     const { memberId } = options.raft;
     const { clusterId } = start.identity;
@@ -227,11 +229,11 @@ export class RaftNode {
     );
     this.#quota = new SpaceAlarm({ ...options.quota, memberId }, { raft, condition });
     this.#space = this.#createSpace(raft, view);
-    const bulk = { transport: feedTransport, subjects, applier, clock };
+    const bulkDependencies = { transport: feedTransport, subjects, applier, clock };
     const { snapshotWindowChunks: windowChunks, snapshotBytesPerSecondMax: bytesPerSecondMax } = options;
     this.#fetcher = new SnapshotFetcher(
-      { clusterId, memberId, windowChunks, bytesPerSecondMax, ...SNAPSHOT_TIMES },
-      { ...bulk, raft, logger },
+      { clusterId, memberId, windowChunks, bytesPerSecondMax, ...SNAPSHOT_TIMEOUTS },
+      { ...bulkDependencies, raft, logger },
     );
     this.#consensus = this.#createConsensus();
     const { peers } = this.#consensus;
@@ -251,7 +253,7 @@ export class RaftNode {
       },
     );
     this.#corruption.opened(position);
-    this.#applyFailures = new ApplyFailures({ memberId }, { raft, view, clock, logger });
+    this.#applyFailureHandler = new ApplyFailures({ memberId }, { raft, view, clock, logger });
     const retire = (why: string): void => scheduler.post(() => removed(why));
     this.#membership = membership;
     this.#isFenced = dependencies.isFenced === true;
@@ -264,7 +266,7 @@ export class RaftNode {
       subjects,
       leader: () => view().raft.leader,
     });
-    this.#versionRaise = new ClusterVersionRaise(
+    this.#versionRaiser = new ClusterVersionRaise(
       { memberId, clusterVersionMax: options.clusterVersionMax },
       {
         raft,
@@ -292,7 +294,7 @@ export class RaftNode {
         view,
         isServing: () => this.isServing,
         lacks: (entry) => this.lacks(entry),
-        isHeld: () => this.#applyFailures.heldIndex > 0,
+        isHeld: () => this.#applyFailureHandler.heldIndex > 0,
         agrees: (member) => this.#corruption.agrees(member),
       },
     );
@@ -302,7 +304,7 @@ export class RaftNode {
         ...dependencies,
         raft,
         view,
-        isWorking: () => (this.isServing || this.#awaitsRecovery) && this.#applyFailures.heldIndex === 0,
+        isWorking: () => (this.isServing || this.#awaitsRecovery) && this.#applyFailureHandler.heldIndex === 0,
         writtenAt: () => dependencies.timeline?.newestWrite.latest,
       },
     );
@@ -344,7 +346,7 @@ export class RaftNode {
     this.#feed = new FeedServer(
       { clusterId, memberId },
       {
-        ...bulk,
+        ...bulkDependencies,
         raft,
         view,
         logger,
@@ -353,8 +355,8 @@ export class RaftNode {
         leaderLostAfterMs: () => this.#witness.leaderLostAfterMs,
       },
     );
-    this.#snapshots = snapshotServer({ clusterId, memberId }, bulk);
-    this.#backups = backupServer(memberId, bulk);
+    this.#snapshots = snapshotServer({ clusterId, memberId }, bulkDependencies);
+    this.#backups = backupServer(memberId, bulkDependencies);
     this.#slowTicker = new Ticker(
       { intervalMs: LEASE_SCAN_MS },
       { clock, scheduler, tick: () => this.#parts.tick() },
@@ -362,9 +364,9 @@ export class RaftNode {
     this.#parts = new NodeParts(this.#listParts(raft, view));
 
     const configuration = initialConfiguration(dependencies);
-    this.#hasCluster = configuration.incoming.length > 0 && !this.#precedesJump(membership);
+    this.#hasClusterState = configuration.incoming.length > 0 && !this.#precedesJump(membership);
     this.#removalHandshake.configurationApplied(configuration, membership.removed.includes(memberId));
-    if (membership.founded) this.#showMembership(membership);
+    if (membership.founded) this.#distributeMembership(membership);
   }
 
   start(): void {
@@ -400,7 +402,7 @@ export class RaftNode {
     this.#consensus.startTicking();
   }
 
-  /** As of the applied state. */
+  /** The membership in the applied state. */
   get membership(): Membership {
     return this.#membership;
   }
@@ -410,28 +412,28 @@ export class RaftNode {
     return this.#consensus.loop.lacks(entry as EntryId);
   }
 
-  /** See {@link Consensus.handOver}. */
+  /** Transfers the leadership, if this member has it. See {@link Consensus.transferLeadership}. */
   handOver(withinMs: number): Promise<void> {
     return this.#consensus.handOver(withinMs);
   }
 
-  /** Hands over before an orderly stop. With a witness it also waits until the others can serve without this member. */
-  prepareStop(handOverMs: number): Promise<void> {
-    return this.#witness.leave(() => this.handOver(handOverMs));
+  /** Transfers the leadership before a graceful stop. With a witness it also waits until the others can serve without this member. */
+  prepareStop(transferTimeoutMs: number): Promise<void> {
+    return this.#witness.leave(() => this.handOver(transferTimeoutMs));
   }
 
   get witness(): Pick<NodeWitness, "facts" | "awaitsRenewal" | "announceStop" | "stopped"> {
     return this.#witness;
   }
 
-  /** Asks whether the brokers know no way to another member. See `PeerLink.probe`. */
+  /** Asks the brokers whether another member has no subscription. See `PeerLink.probe`. */
   probe(member: MemberId, withinMs: number, settled: (isAbsent: boolean) => void): void {
     this.#consensus.peers.probe(member, withinMs, settled);
   }
 
-  /** See `Notes.onDemand`. */
-  offerNote(make: (() => Note) | undefined): void {
-    this.#server.notes.onDemand = make;
+  /** Sets the function that creates the status report of a service in this process. See `StatusReportStore.onDemand`. */
+  offerNote(create: (() => Note) | undefined): void {
+    this.#server.notes.onDemand = create;
   }
 
   /** Whether it answers clients, and is not about to stop. */
@@ -488,14 +490,14 @@ export class RaftNode {
     return this.#sites.standbys;
   }
 
-  /** For metrics. */
+  /** The counters behind this member's metrics. */
   get counts(): NodeCounts {
     const { peers, loop, leaders } = this.#consensus;
     const { traffic, directPeers } = peers;
     return { traffic, directPeers, ...loop.readCounts, reads: this.#server.reads, leaders };
   }
 
-  /** Costs less than the whole status. */
+  /** Returns the member list, which costs less than the whole status. */
   members(): NodeStatus["members"] {
     return this.#consensus.leaderNotices.members();
   }
@@ -523,7 +525,7 @@ export class RaftNode {
       incarnation,
       storedBytes: condition.storedBytes,
       quotaBytes: Number.isFinite(quotaBytes) ? quotaBytes : 0,
-      alarms: this.#applyFailures.alarms(condition.alarms),
+      alarms: this.#applyFailureHandler.alarms(condition.alarms),
       unsafeOptions: this.options.unsafeOptions,
       clusterVersion: this.#membership.clusterVersion,
       clusterVersionMax: this.options.clusterVersionMax,
@@ -533,8 +535,8 @@ export class RaftNode {
         hashChecks: this.#hashCheck.rounds,
       },
       repairing: raft.repairUntil !== undefined,
-      heldIndex: this.#applyFailures.heldIndex,
-      voidedRequests: this.#applyFailures.voidedRequests,
+      heldIndex: this.#applyFailureHandler.heldIndex,
+      voidedRequests: this.#applyFailureHandler.voidedRequests,
       authVersion: condition.authVersion,
       // Keep the spreads last: V8 adds each later property by a slow call, and the simulation asks for the status at every step.
       ...(raft.configuration.outgoing.length > 0 && { joint: raft.configuration }),
@@ -545,7 +547,7 @@ export class RaftNode {
     };
   }
 
-  /** Each part stands here once. The Raft loop hears a report last, so that all others know of it before its responses leave. */
+  /** Lists all parts of the node, each once. The Raft loop gets a report last, so that all other parts know of it before its responses are sent. */
   #listParts(raft: ActorRef<RaftMessage>, view: () => NodeView): NodePart[] {
     const { clock, scheduler, logger, tracer, timeline } = this.dependencies;
     const { autoCompaction } = this.options;
@@ -556,7 +558,7 @@ export class RaftNode {
         : undefined;
     const toFeed = this.#feed.report.bind(this.#feed);
     const toFetcher = this.#fetcher.report.bind(this.#fetcher);
-    const toFailures = this.#applyFailures.report.bind(this.#applyFailures);
+    const toFailures = this.#applyFailureHandler.report.bind(this.#applyFailureHandler);
     const toLoop = (report: NodeReport & RaftMessage): void => consensus.tell(report);
     const parts = [
       { stop: () => this.#applier.stop() },
@@ -621,7 +623,7 @@ export class RaftNode {
         tick: () => this.#lessor.handle({ kind: "tick" }),
         reports: { applied: ({ position, leases }) => this.#expiredLeases.applied(position, leases) },
       },
-      { membershipApplied: (membership) => this.#versionRaise.applied(membership) },
+      { membershipApplied: (membership) => this.#versionRaiser.applied(membership) },
       { membershipApplied: (membership) => this.#attributes.applied(membership) },
       this.#removalHandshake,
       {
@@ -649,7 +651,7 @@ export class RaftNode {
       this.#witness,
       { stop: () => this.#removalCheck?.close(), tick: () => this.#removalCheck?.tick() },
       {
-        tick: () => this.#applyFailures.tick(),
+        tick: () => this.#applyFailureHandler.tick(),
         reports: {
           "answer-failed": toFailures,
           "apply-failed": toFailures,
@@ -657,7 +659,7 @@ export class RaftNode {
           "apply-held": toFailures,
           "apply-resumed": toFailures,
           "requests-voided": toFailures,
-          "snapshot-installed": () => this.#applyFailures.stateReplaced(),
+          "snapshot-installed": () => this.#applyFailureHandler.stateReplaced(),
         },
       },
       this.#quota,
@@ -720,7 +722,7 @@ export class RaftNode {
         this.#slowTicker.nudge();
         // Both are urgent. A new cluster at the first version has no users and stores large values twice. Until its attributes are in
         // the log, this member counts as one that has never run.
-        this.#versionRaise.tick();
+        this.#versionRaiser.tick();
         this.#attributes.tick();
       },
       leaderChanged: (leadership) => this.dependencies.timeline?.leadershipChanged(leadership),
@@ -733,11 +735,11 @@ export class RaftNode {
       integrity: {
         note: () => {
           const effects = this.#corruption.digest;
-          return { ...(effects === undefined ? {} : { effects }), ...this.#applyFailures.note };
+          return { ...(effects === undefined ? {} : { effects }), ...this.#applyFailureHandler.note };
         },
-        heard: (from, started, note) => {
-          this.#corruption.heard(from, started, note);
-          this.#applyFailures.heard(from, note);
+        heard: (from, incarnation, report) => {
+          this.#corruption.heard(from, incarnation, report);
+          this.#applyFailureHandler.heard(from, report);
         },
       },
       stateReplaced: ({ index, revision }) => {
@@ -749,12 +751,12 @@ export class RaftNode {
         if (this.#consensus.view().raft.stateIsWhole) this.#serve();
       },
       membershipApplied: (membership) => {
-        this.#showMembership(membership);
+        this.#distributeMembership(membership);
         this.dependencies.timeline?.membershipApplied(membership);
         const isRemoved = membership.removed.includes(this.options.raft.memberId);
         this.#removalHandshake.configurationApplied(membership.configuration, isRemoved);
-        if (this.#hasCluster || this.#precedesJump(membership)) return;
-        this.#hasCluster = true;
+        if (this.#hasClusterState || this.#precedesJump(membership)) return;
+        this.#hasClusterState = true;
         this.#serve();
         // The source of a recovery is the only voter now, and need not wait for an election timeout.
         if (!this.#isFenced && this.#precedesRecovery(this.dependencies.membership))
@@ -812,7 +814,7 @@ export class RaftNode {
     );
   }
 
-  /** Such a state still has the old revisions. A watcher that began on it would pass the jump, and never learn of the lost writes. */
+  /** Whether the state is from before a revision jump, and so still has the old revisions. A watcher that began on it would pass the jump, and never learn of the lost writes. */
   #precedesJump(membership: Membership): boolean {
     const { clusterId, refoundedFrom } = this.dependencies.start.identity;
     // The log of a forced cluster begins with the entries of the former one, also for a member that joins later.
@@ -826,7 +828,7 @@ export class RaftNode {
     return precedesRecovery({ ancestors: [], ...this.options.lineage, clusterId }, membership);
   }
 
-  /** It has followed a recovery, and lacks the source's entry. If the source is lost, these data must be able to fail over again. */
+  /** Whether this member has followed a recovery, but lacks the source's entry. If the source is lost, these data must be able to fail over again. */
   get #awaitsRecovery(): boolean {
     const { repairUntil, stateIsWhole } = this.raftStatus;
     return stateIsWhole && repairUntil?.index === 0 && this.#precedesRecovery(this.#membership);
@@ -837,12 +839,12 @@ export class RaftNode {
     if (this.#isLeaving) return;
     if (!this.#statusOpen) this.#server.openStatus();
     this.#statusOpen = true;
-    if (this.#serving || !this.#hasCluster || this.#consensus.view().raft.repairUntil !== undefined) return;
+    if (this.#serving || !this.#hasClusterState || this.#consensus.view().raft.repairUntil !== undefined) return;
     this.#serving = true;
     this.#parts.serve();
   }
 
-  #showMembership(membership: Membership): void {
+  #distributeMembership(membership: Membership): void {
     this.#consensus.showMembership(membership);
     const { clusterVersion: version } = membership;
     if (version !== this.#membership.clusterVersion)

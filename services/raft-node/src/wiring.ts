@@ -80,28 +80,28 @@ export interface RunningNode extends MeasuredNode, Pick<RaftNode, "offerNote"> {
   readonly diskCheck: HealthCheck;
   /** Fails if a thread is stuck, which a restart cures. */
   readonly threadCheck: HealthCheck;
-  /** See {@link ThreadWatch.isBusy}. */
+  /** Whether a thread is in one long job. See {@link ThreadWatchdog.isBusy}. */
   isBusy(): boolean;
   /** Call this as soon as the process is told to stop, since the services above this one may take a while. */
   announceStop(): void;
   stop(): Promise<void>;
   /** Repeats a request to the leader until it is decided, or the time is over. */
   ask(request: HealRequest, withinMs: number): Promise<Verdict>;
-  /** The members that don't answer this one, by their ids in hexadecimal. */
+  /** Returns the members that this one can't reach, by their ids in hexadecimal. */
   unreached(): readonly string[];
-  /** See {@link RaftNode.isLeaderFar}. */
+  /** Whether this member serves under a leader at another site. */
   isLeaderFar(): boolean;
-  /** See {@link RaftNode.keepHistoryFrom}. */
+  /** Retains compacted history for the fan-out of this process. See {@link RaftNode.keepHistoryFrom}. */
   keepHistoryFrom: RaftNode["keepHistoryFrom"];
-  /** See {@link RaftNode.probe}. */
+  /** Asks the brokers whether another member has no subscription. See {@link RaftNode.probe}. */
   probe(member: MemberId, settled: (isAbsent: boolean) => void): void;
-  /** Another cluster of the same name that this member meets. */
+  /** Returns another cluster of the same name that this member has detected, if any. */
   otherCluster(): OtherCluster | undefined;
-  /** Whether only {@link RivalClusterMonitor} may tell the broker whom to call, because these data may be a clone. */
+  /** Whether these data may be a clone. If so, only {@link RivalClusterMonitor} may tell the broker which peers to connect to. */
   mayBeClone(): boolean;
-  /** Stops voting at once. If the cluster lacks this member's writes, it tells the timeline of the others. */
+  /** Stops voting at once. If the cluster lacks this member's writes, it records that in the timeline of the others. */
   retire(hasOwnWrites: boolean): Promise<void>;
-  /** See {@link RaftNode.isOnlyCopy}. */
+  /** Whether no other member has this state. See {@link RaftNode.isOnlyCopy}. */
   isOnlyCopy(): boolean;
   /** Tells the other members why this process ends, and transfers the leadership. Closes nothing: open files may be corrupted. */
   leaveDamaged(why: string): Promise<void>;
@@ -115,28 +115,28 @@ export interface NodeEnvironment
     Pick<RaftNodeDependencies, "rolledBack"> {
   readonly logger: Logger;
   readonly tracer: Tracer;
-  /** This member's data are corrupt, and the process must end. May be called again before the end. */
+  /** Called when this member's data are corrupt: the process must exit. It may be called again before that. */
   readonly damaged: (damage: FoundDamage) => void;
-  /** The cluster has removed this member: the process must end. */
+  /** Called when the cluster has removed this member: the process must exit. */
   readonly removed: (why: string) => void;
-  /** The cluster is newer than this build: the process must end. */
+  /** Called when the cluster is newer than this build: the process must exit. */
   readonly outdated: (why: string) => void;
   /** Further directories with quarantined data, outside the raft-node's own. */
   readonly quarantined?: readonly string[] | undefined;
 }
 
 const TICKS_PER_ELECTION = 10;
-/** The response to the operator may pass through this process and its broker, which the restart ends. */
-const FAILOVER_ANSWER_MS = 300;
-/** A recovery that is older than this has not just found the former cluster without a leader. */
-const FRESH_ORDER_MS = 60_000;
-/** So health knows of a broken link between two followers after ten seconds at most. */
-const ROUND_TRIPS = { everyMs: 4000, answerMs: 2000 };
-/** A member that lags by no more than this catches up before a rolling restart stops the next one. */
-const READY = { lagEntriesMax: 1000, answerMs: 1000 };
+/** The delay before the restart of a failover. The response to the operator may pass through this process and its broker, which the restart ends. */
+const FAILOVER_RESTART_DELAY_MS = 300;
+/** A recovery intent counts as recent for this long. An older one can't rely on the former cluster still being without a leader. */
+const RECENT_RECOVERY_MS = 60_000;
+/** The timing of probes between members. With it, health checks know of a broken link between two followers after ten seconds at most. */
+const PROBE_TIMING = { everyMs: 4000, answerMs: 2000 };
+/** The limits of the readiness check. A member that lags by no more than this catches up before a rolling restart stops the next one. */
+const READINESS_LIMITS = { lagEntriesMax: 1000, answerMs: 1000 };
 
 /**
- * Builds a member from its parts, in the order in which a failure costs least: directory, log, state, broker, claim. The
+ * Builds a member from its parts, in the order in which a failure costs least: directory, log, state, broker, id lock. The
  * lifecycle has already decided that the member may run.
  *
  * @throws {StorageIdentityError} the directory belongs to another member.
@@ -149,27 +149,27 @@ const READY = { lagEntriesMax: 1000, answerMs: 1000 };
  * @throws {MemberClaimedError} another process is this member.
  * @throws {StartRefusedError} the other voters have begun another cluster.
  */
-export async function startNode(decided: NodeOptions, environment: NodeEnvironment): Promise<RunningNode> {
+export async function startNode(resolvedOptions: NodeOptions, environment: NodeEnvironment): Promise<RunningNode> {
   const { logger } = environment;
-  let options = decided;
+  let options = resolvedOptions;
   makeRoomAtStart(options, { logger });
   await using stack = new AsyncDisposableStack();
   // The threads and connections exist before the node. They have nothing to report until it is created.
-  const later: { node?: RaftNode; timeline?: Timeline } = {};
+  const lateBound: { node?: RaftNode; timeline?: Timeline } = {};
   const meters = new ThreadMeters();
   const anchoredAt = await anchorChangedAt(options.dataDir);
 
   if (options.forceNewCluster) {
-    await forceNewCluster(options, selfOf(options), { logger });
+    await forceNewCluster(options, describeSelf(options), { logger });
     options = { ...options, lineage: lineageOf(readRecord(options.dataDir), options.clusterId) };
   }
   const data = await openData(options, stack, {
     ...environment,
     threadFolder: join(__dirname, "threads"),
-    report: (message) => later.node?.reports.tell(message),
+    report: (message) => lateBound.node?.reports.tell(message),
     meters,
   });
-  // Only now, because 0.4.0 refuses the result. So a start that has refused the data leaves them as they were.
+  // The record is migrated only now, because 0.4.0 refuses the result. So a start that has refused the data leaves them as they were.
   migrateRecord(options.dataDir);
   const starts = await noteStart(
     options.dataDir,
@@ -180,56 +180,56 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
   const disk = stack.use(new DiskSpace(options.dataDir, systemClock));
   await disk.start();
   stack.use(await watchCredentials(options, s3Expiries));
-  const handOver = async (): Promise<void> => later.node?.handOver(handOverMs(options));
-  const status = (): NodeStatus | undefined => later.node?.status();
-  const connections = await connectAndClaimId(options, stack, { ...environment, status, handOver });
+  const transferLeadership = async (): Promise<void> => lateBound.node?.handOver(handOverMs(options));
+  const status = (): NodeStatus | undefined => lateBound.node?.status();
+  const connections = await connectAndClaimId(options, stack, { ...environment, status, handOver: transferLeadership });
   const lineage = { ancestors: [], ...options.lineage, clusterId: options.clusterId };
   const isNew = options.initialClusterState !== "existing";
   if (isNew) changeRecord(options.dataDir, markActive);
   const awaitedMembers = (): string[] => {
-    const { members } = later.node?.membership ?? data.membership;
-    return lineage.origin === undefined ? [] : members.flatMap((one) => (hasRun(one) ? [] : hexId(one.id)));
+    const { members } = lateBound.node?.membership ?? data.membership;
+    return lineage.origin === undefined ? [] : members.flatMap((member) => (hasRun(member) ? [] : hexId(member.id)));
   };
-  const life = stack.use(
+  const rivalMonitor = stack.use(
     new RivalClusterMonitor(
       { ...options, lineage },
       {
         ...environment,
         ...connections,
         clock: systemClock,
-        status: () => status() ?? foundStatus(options, data),
+        status: () => status() ?? statusFromDisk(options, data),
         writes: () => {
-          const membership = later.node?.membership ?? data.membership;
+          const membership = lateBound.node?.membership ?? data.membership;
           return {
-            after: later.timeline?.newestWrite.earliest ?? 0,
+            after: lateBound.timeline?.newestWrite.earliest ?? 0,
             isUnused: membership.isUnused === true || precedesRecovery(lineage, membership),
-            lacks: (entry) => later.node?.lacks(entry) ?? true,
+            lacks: (entry) => lateBound.node?.lacks(entry) ?? true,
           };
         },
         standbySite: (): string | undefined =>
           node.membership.members.find(
-            (one) => isStandby(one) && !roundTrips.unreached.includes(hexId(one.id)),
+            (member) => isStandby(member) && !peerProber.unreached.includes(hexId(member.id)),
           )?.site,
         answerSurvey: (): Promise<void> =>
-          answerSurvey(options.dataDir, () => surveyOf(node, timeline, connections)),
-        release: () => later.node?.release(),
+          answerSurvey(options.dataDir, () => surveyMembers(node, timeline, connections)),
+        release: () => lateBound.node?.release(),
         lacksRestored: () => awaitedMembers().length > 0,
         mayBeReplaced: (): boolean =>
           node.hasStandbys &&
-          (roundTrips.unreached.length > 0 || node.raftStatus.peers.some(({ active }) => !active)),
+          (peerProber.unreached.length > 0 || node.raftStatus.peers.some(({ active }) => !active)),
       },
     ),
   );
   // A state from before a recovery lists the lost voters, and asking them would only prolong the outage.
   const isFirstStart = precedesRecovery(lineage, data.membership);
-  if (!isNew && !isFirstStart) await life.checkVoters();
-  const isFresh = isFirstStart && Date.now() - orderedAt(lineage) < FRESH_ORDER_MS;
-  if (!isNew && !isFresh && data.repairUntil === undefined) await life.awaitPredecessor();
+  if (!isNew && !isFirstStart) await rivalMonitor.checkVoters();
+  const isRecentRecovery = isFirstStart && Date.now() - orderedAt(lineage) < RECENT_RECOVERY_MS;
+  if (!isNew && !isRecentRecovery && data.repairUntil === undefined) await rivalMonitor.awaitPredecessor();
   await data.begin();
 
-  const roundTrips = stack.use(
+  const peerProber = stack.use(
     new RoundTrips(
-      { memberId: options.memberId, ...ROUND_TRIPS },
+      { memberId: options.memberId, ...PROBE_TIMING },
       { ...connections, clock: systemClock, members: () => node.members() },
     ),
   );
@@ -248,24 +248,24 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
     counts: () => node.counts,
     standbys: () => node.standbys,
     witness: () => node.witness.facts,
-    keptWrites: () => kept.writes,
+    keptWrites: () => quarantined.writes,
     recovery: () => ({
-      command: life.quorumLoss && recoveryCommand(life.quorumLoss),
-      split: life.otherCluster?.split,
+      command: rivalMonitor.quorumLoss && recoveryCommand(rivalMonitor.quorumLoss),
+      split: rivalMonitor.otherCluster?.split,
       missingVoters: expectedVoters.lacking === undefined ? 0 : expectedVoters.lacking - (voters() ?? 1),
     }),
-    roundTrips,
+    roundTrips: peerProber,
     waits,
     disk,
   });
-  const kept = new KeptDirectories(
+  const quarantined = new KeptDirectories(
     [...quarantinedIn(options.dataDir), ...(environment.quarantined ?? [])],
     systemClock,
   );
   const identities = [{ clusterId: lineage.clusterId, mark: lineage.mark }, ...lineage.ancestors].map(
-    (one) => ({
-      ...one,
-      clusterId: hexId(one.clusterId),
+    (identity) => ({
+      ...identity,
+      clusterId: hexId(identity.clusterId),
     }),
   );
   const { timeline, historyAges } = openTimeline(options, data, stack, {
@@ -276,26 +276,26 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
     ...connections,
     waits,
     metrics: () => metrics.text(),
-    surroundings: () => life.surroundings,
-    isFenced: life.isFenced,
-    failover: failoverAt(environment),
+    surroundings: () => rivalMonitor.surroundings,
+    isFenced: rivalMonitor.isFenced,
+    failover: createFailoverHooks(environment),
     machine: () => ({
       ...machineFacts(options, meters, disk.last),
       process: processFacts(connections.transport),
       credentials: credentialExpiries(),
-      otherCluster: life.otherCluster,
+      otherCluster: rivalMonitor.otherCluster,
       dataDir: environment.host.givenDir,
       peerUrls: options.peerUrls,
-      vacated: life.surroundings.vacated?.map(({ url }) => url),
+      vacated: rivalMonitor.surroundings.vacated?.map(({ url }) => url),
       lastEntry: node.raftStatus.last,
       histories: identities,
       restoredRevision: lineage.origin?.revision,
       awaitedMembers: awaitedMembers(),
       silentMs: timeline.silentMs,
-      unreached: roundTrips.unreached,
-      roundTripsMs: roundTrips.timesMs,
+      unreached: peerProber.unreached,
+      roundTripsMs: peerProber.timesMs,
       expectedVoters: expectedVoters.lacking,
-      ...(kept.writes.length > 0 && { keptWrites: kept.writes }),
+      ...(quarantined.writes.length > 0 && { keptWrites: quarantined.writes }),
     }),
     backupsReported: (json) => sources.heard(json),
     backupMemory: (query) =>
@@ -304,11 +304,11 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
     historyAges,
     liveBytes: () => Math.max(0, meters.count("liveBytes")),
   });
-  Object.assign(later, { node, timeline });
+  Object.assign(lateBound, { node, timeline });
   node.start();
-  void life.run();
+  void rivalMonitor.run();
   if (lineage.ancestors[0] !== undefined && !isNew) timeline.recovered(lineage.ancestors[0]);
-  for (const writes of kept.writes) {
+  for (const writes of quarantined.writes) {
     timeline.kept(writes);
     logger.warn(`this member keeps ${keptRevisionsText(writes)}, which the cluster lacks`, {
       remedy: remedyText({ kind: "read-kept-writes", path: writes.path }),
@@ -325,26 +325,26 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
     threads,
     metrics,
     logger,
-    life,
+    life: rivalMonitor,
     timeline,
-    roundTrips,
+    roundTrips: peerProber,
     owned: stack.move(),
   });
 }
 
-function failoverAt({ host, restart }: NodeEnvironment): NonNullable<RaftNodeDependencies["failover"]> {
+function createFailoverHooks({ host, restart }: NodeEnvironment): NonNullable<RaftNodeDependencies["failover"]> {
   return {
     drawId: () => drawClusterId(true),
     record: () => host.record(),
     note: (proposedFailovers) => host.write({ ...host.record(), proposedFailovers }),
-    begin: async (order) => {
-      await host.write(markOrdered(host.record(), order));
-      systemClock.setTimer(FAILOVER_ANSWER_MS, restart);
+    begin: async (intent) => {
+      await host.write(markOrdered(host.record(), intent));
+      systemClock.setTimer(FAILOVER_RESTART_DELAY_MS, restart);
     },
   };
 }
 
-async function surveyOf(
+async function surveyMembers(
   node: RaftNode,
   timeline: Timeline,
   connections: Connections,
@@ -360,7 +360,7 @@ async function surveyOf(
 }
 
 /** Returns the status of a member that doesn't run yet. */
-function foundStatus(
+function statusFromDisk(
   options: NodeOptions,
   { start, position, membership }: OpenData,
 ): ReturnType<RivalClusterMonitorDependencies["status"]> {
@@ -411,7 +411,7 @@ function runningNode(
     readonly owned: AsyncDisposableStack;
   },
 ): RunningNode {
-  const { transport, subjects, metrics, logger, owned, threads, life, timeline } = dependencies;
+  const { transport, subjects, metrics, logger, owned, threads, life: rivalMonitor, timeline } = dependencies;
   const disk = new DiskProbe(join(options.dataDir, LOG_DIRECTORY), systemClock);
   const { memberId, clusterId, lineage, dataDir } = options;
   const clusterIdentity = { clusterId, mark: lineage?.mark };
@@ -429,7 +429,7 @@ function runningNode(
     announceStop: () => node.witness.announceStop(),
     incarnation: node.status().incarnation,
     readiness: nodeReadiness(
-      { memberId, ...READY },
+      { memberId, ...READINESS_LIMITS },
       {
         status: () => node.status(),
         isServing: () => node.isServing,
@@ -445,7 +445,7 @@ function runningNode(
     threadCheck: instantCheck("threads", () => threads.stuck),
     isLeaderFar: () => node.isLeaderFar,
     keepHistoryFrom: (revision) => node.keepHistoryFrom(revision),
-    offerNote: (make) => node.offerNote(make),
+    offerNote: (create) => node.offerNote(create),
     isBusy: () => threads.isBusy,
     status: () => node.status(),
     metrics: () => metrics.text(),
@@ -454,13 +454,13 @@ function runningNode(
     ask: (request, withinMs) =>
       awaitVerdict(request, { transport, subjects, clock: systemClock, logger, clusterIdentity }, withinMs),
     unreached: () => dependencies.roundTrips.unreached,
-    probe: (member, settled) => node.probe(member, ROUND_TRIPS.answerMs, settled),
-    otherCluster: () => life.otherCluster,
-    mayBeClone: () => life.mayBeClone,
+    probe: (member, settled) => node.probe(member, PROBE_TIMING.answerMs, settled),
+    otherCluster: () => rivalMonitor.otherCluster,
+    mayBeClone: () => rivalMonitor.mayBeClone,
     retire: async (hasOwnWrites) => {
-      life[Symbol.dispose]();
+      rivalMonitor[Symbol.dispose]();
       node.stop();
-      // Healing moves the data, and then names their new place.
+      // Healing moves the data, and then reports their new path.
       if (hasOwnWrites && !options.autoHeal)
         timeline.kept({
           path: `${dataDir} (until a healing quarantines it)`,
@@ -558,7 +558,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
     autoCompaction: options.autoCompaction,
     snapshotBytesPerSecondMax: options.snapshotBytesPerSecond,
     snapshotWindowChunks: SNAPSHOT_WINDOW_CHUNKS,
-    self: selfOf(options),
+    self: describeSelf(options),
     members: options.initialCluster.map(
       ({ name, id, peerUrls = shownPeerUrls({ ...options, peerUrls: [] }) }) => ({
         name,
@@ -578,7 +578,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
   };
 }
 
-function selfOf(options: NodeOptions): NodeMember {
+function describeSelf(options: NodeOptions): NodeMember {
   const { memberId, name, clientUrls } = options;
   return { id: memberId, name, clientUrls, peerUrls: shownPeerUrls(options), role: "voter" };
 }

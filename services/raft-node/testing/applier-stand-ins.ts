@@ -8,17 +8,17 @@ export const NO_CRASHES: ApplyCrashes = {
 };
 
 export class MemoryHoldMarks implements HoldMarks {
-  #mark: HoldMark | undefined;
+  #marker: HoldMark | undefined;
 
   read(): HoldMark | undefined {
-    return this.#mark;
+    return this.#marker;
   }
 
-  write(mark: HoldMark): void {
-    this.#mark = mark;
+  write(marker: HoldMark): void {
+    this.#marker = marker;
   }
 
   clear(): void {
-    this.#mark = undefined;
+    this.#marker = undefined;
   }
 }

@@ -19,7 +19,7 @@ export const SELF = 1n as MemberId;
 export const LEASE = 7n as LeaseId;
 export const TTL_MS = 10_000;
 
-/** The lessor of a member. The spec plays Raft and the applier. */
+/** A test bench for the lessor of a member. The spec plays Raft and the applier. */
 export class LessorBench {
   readonly time = new VirtualTime();
   isAuthEnabled = false;
@@ -56,7 +56,7 @@ export class LessorBench {
   /** Starts a leadership with these leases. */
   lead(leases: readonly Partial<LeaseRecord>[] = [{}], term = TERM): this {
     this.leadership("leader", term, true);
-    this.lessor.handle({ kind: "lease-list", term, leases: leases.map(record) });
+    this.lessor.handle({ kind: "lease-list", term, leases: leases.map(leaseRecord) });
     return this;
   }
 
@@ -66,13 +66,13 @@ export class LessorBench {
   }
 
   ask(...queries: LeaseQuery[]): { answer: NodeAnswer | undefined } {
-    const seen: { answer: NodeAnswer | undefined } = { answer: undefined };
-    const answer = (response: Uint8Array): void => void (seen.answer = decodeNodeAnswer(response));
+    const received: { answer: NodeAnswer | undefined } = { answer: undefined };
+    const answer = (response: Uint8Array): void => void (received.answer = decodeNodeAnswer(response));
     this.lessor.handle({ kind: "query", queries, requester: { answer, span: undefined } });
-    return seen;
+    return received;
   }
 
-  /** Completes the last round: with `fail` no quorum has answered it. */
+  /** Confirms the last heartbeat round. `fail` ends it without a quorum instead. */
   confirm(index = this.#index): void {
     this.confirms.at(-1)!.settled(index as LogIndex);
   }
@@ -95,7 +95,7 @@ export class LessorBench {
   }
 }
 
-function record(fields: Partial<LeaseRecord>): LeaseRecord {
+function leaseRecord(fields: Partial<LeaseRecord>): LeaseRecord {
   return { id: LEASE, ttlSeconds: TTL_MS / 1000, sequence: 4, remainingSeconds: 0, ...fields };
 }
 

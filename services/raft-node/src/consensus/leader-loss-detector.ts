@@ -38,7 +38,7 @@ const AFTER_START = { firstMs: 200, nextMs: 100, campaignsMax: 8 };
  * Invariants:
  * - Only "no responders" counts. A timeout, a response, or a broken connection of this member proves nothing. A paused
  *   or slow process keeps its subscriptions, so a leader never loses its leadership only because of load.
- * - A wrong result is harmless. Members that still hear the leader refuse their vote, and the leader's next heartbeat
+ * - A wrong result is harmless. Members that still get heartbeats refuse their vote, and the leader's next heartbeat
  *   ends the campaign. A broken route between two brokers makes the leader look lost only to the members behind it.
  */
 export class LeaderLossDetector {

@@ -1,9 +1,9 @@
 /** Sequence numbers kept per sender. A message that arrives after this many later ones counts as a repetition. */
 export const SEQUENCES_MAX = 8192;
-/** Senders that are remembered. The one that was silent longest is forgotten first. */
+/** The most senders that are remembered. The least recently seen one is forgotten first. */
 export const SENDERS_MAX = 1024;
 
-interface Window {
+interface SenderWindow {
   /** All numbers below this one count as delivered. */
   floor: number;
   readonly seen: Set<number>;
@@ -17,11 +17,15 @@ interface Window {
  * for earlier terms with "restarted", since it may have accepted them before.
  */
 export class DeliveryWindow {
-  readonly #senders = new Map<bigint, Window>();
+  readonly #senders = new Map<bigint, SenderWindow>();
 
-  /** @returns `false` if this number of the sender was delivered before. */
+  /**
+   * Records a delivery.
+   *
+   * @returns `false` if this sequence number of the sender was delivered before.
+   */
   first(sender: bigint, sequence: number): boolean {
-    const window = this.#window(sender);
+    const window = this.#windowFor(sender);
     if (sequence < window.floor || window.seen.has(sequence)) return false;
     window.seen.add(sequence);
     if (window.seen.size > SEQUENCES_MAX) this.#raiseFloor(window);
@@ -30,33 +34,33 @@ export class DeliveryWindow {
 
   /** Returns whether this number of the sender was delivered. */
   has(sender: bigint, sequence: number): boolean {
-    const { floor, seen } = this.#window(sender);
-    return sequence < floor || seen.has(sequence);
+    const { floor, seen: delivered } = this.#windowFor(sender);
+    return sequence < floor || delivered.has(sequence);
   }
 
-  #window(sender: bigint): Window {
-    const known = this.#senders.get(sender);
-    if (known !== undefined) {
+  #windowFor(sender: bigint): SenderWindow {
+    const existing = this.#senders.get(sender);
+    if (existing !== undefined) {
       if (this.#senders.size > 1) {
         this.#senders.delete(sender); // moves the sender to the end of the map's order
-        this.#senders.set(sender, known);
+        this.#senders.set(sender, existing);
       }
-      return known;
+      return existing;
     }
     if (this.#senders.size === SENDERS_MAX) {
       const [eldest] = this.#senders.keys();
       this.#senders.delete(eldest!);
     }
-    const window: Window = { floor: 0, seen: new Set() };
+    const window: SenderWindow = { floor: 0, seen: new Set() };
     this.#senders.set(sender, window);
     return window;
   }
 
   /** Forgets the older half at once, so that sorting is rare. */
-  #raiseFloor(window: Window): void {
-    const kept = [...window.seen].sort((a, b) => a - b).slice(SEQUENCES_MAX / 2);
-    window.floor = kept[0]!;
+  #raiseFloor(window: SenderWindow): void {
+    const newerHalf = [...window.seen].sort((a, b) => a - b).slice(SEQUENCES_MAX / 2);
+    window.floor = newerHalf[0]!;
     window.seen.clear();
-    for (const sequence of kept) window.seen.add(sequence);
+    for (const sequence of newerHalf) window.seen.add(sequence);
   }
 }

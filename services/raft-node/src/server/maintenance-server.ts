@@ -31,10 +31,10 @@ export function maintenanceServer(
   const options = { subject: subjects.node(memberId, "maintenance"), requestsMax: REQUESTS_MAX };
   const server = new RelayServer(options, transport, ({ payload, reply }) => {
     const query = tryDecode(decodeTimelineRequest, payload);
-    const news = query === undefined ? undefined : timeline?.answer(query);
+    const timelineUpdate = query === undefined ? undefined : timeline?.answer(query);
     if (reply === undefined) return;
-    if (news !== undefined)
-      return void transport.publish(reply, answerWith([{ ok: true, bytes: utf8(news) }]));
+    if (timelineUpdate !== undefined)
+      return void transport.publish(reply, answerWith([{ ok: true, bytes: utf8(timelineUpdate) }]));
     const { term, leader } = view().raft;
     const refuse = (reason: RefusalReason): void =>
       void transport.publish(reply, refusal(reason, { term, leader }));

@@ -67,11 +67,11 @@ export interface NodeServerDependencies {
   readonly backupMemory?: ((query: string) => string) | undefined;
   /** Called before a `move-leader` is carried out. */
   readonly leaderChosen?: (member: MemberId) => void;
-  /** Returns the response to a switch or a failover. */
-  readonly takeSiteOrder: (order: SiteOrder) => Promise<Uint8Array>;
-  /** Returns the response to an order that sets or removes the witness. */
+  /** Performs a site switch or a failover, and returns the response. */
+  readonly takeSiteOrder: (request: SiteOrder) => Promise<Uint8Array>;
+  /** Sets or removes the witness, and returns the response. */
   readonly takeWitnessOrder: (address: string) => Promise<Uint8Array>;
-  /** See `PeerLink`. */
+  /** Returns the members to which messages go over a direct link. See `PeerLink`. */
   readonly directPeers: () => readonly MemberId[];
   /** Returns this member's metrics as text. */
   readonly metrics: () => string;
@@ -83,7 +83,7 @@ export interface NodeServerDependencies {
   readonly partsTransport: Transport;
   /** The applied cluster version. New entries are applied under this version or a later one. */
   readonly clusterVersion: () => number;
-  /** Whether the applied state still has the revisions from before a restore. It then serves only logins. */
+  /** Whether a revision jump is pending: the applied state still has the revisions from before a restore. The member then serves only logins. */
   readonly owesJump: () => boolean;
 }
 
@@ -98,12 +98,12 @@ export class NodeServer {
   /** Memory for the data of log entries only. An entry in Raft's cache keeps its whole chunk alive, so the chunk must hold no other data. */
   readonly #entryMemory = new ByteArena();
   readonly #deliveries = new DeliveryWindow();
-  readonly #fence = new WriteFence();
+  readonly #writeFence = new WriteFence();
   readonly #batchLimit = new BatchLimit();
   readonly notes: Notes;
-  /** Kept apart, so that fan-outs take no room from gateways and agents. */
-  readonly #fanoutNotes: Notes;
-  readonly #presenceNotes: Notes;
+  /** The reports of fan-outs are stored separately, so that they can't evict those of gateways and agents. */
+  readonly #fanoutReports: Notes;
+  readonly #presenceReports: Notes;
   /** Reads that were requested since the start. */
   reads = 0;
   #subscriptions: Subscription[] = [];
@@ -114,14 +114,15 @@ export class NodeServer {
     private readonly dependencies: NodeServerDependencies,
   ) {
     this.notes = new Notes(dependencies.clock);
-    this.#fanoutNotes = new Notes(dependencies.clock, FANOUT_LIMITS);
-    this.#presenceNotes = new Notes(dependencies.clock, PRESENCE_LIMITS);
+    this.#fanoutReports = new Notes(dependencies.clock, FANOUT_LIMITS);
+    this.#presenceReports = new Notes(dependencies.clock, PRESENCE_LIMITS);
   }
 
-  keepNote(note: Note): void {
-    if (note.kind === "backups") this.dependencies.backupsReported?.(note.json);
-    if (note.kind === "presence") this.#presenceNotes.put(note);
-    else (note.kind === "fanout" ? this.#fanoutNotes : this.notes).put(note);
+  keepNote(report: Note): void {
+    if (report.kind === "backups") this.dependencies.backupsReported?.(report.json);
+    if (report.kind === "presence") this.#presenceReports.put(report);
+    else if (report.kind === "fanout") this.#fanoutReports.put(report);
+    else this.notes.put(report);
   }
 
   /** Answers only status requests from now on. */
@@ -170,7 +171,7 @@ export class NodeServer {
       return this.#refuse(requester, "configuration-pending");
     // Usually the gateway runs a newer build than some member. That member could not apply the entry.
     if (!isApplicable(request.batch, clusterVersion)) return requester.answer(malformed());
-    stale = this.#staleCommandsOf(request);
+    stale = this.#findStaleCommands(request);
     const { batch, traces } = stale ? withoutCommands(request, isStaleAt(request.stamps!, stale)) : request;
     if (stale !== undefined && batch.length === 0) {
       requester.span?.end("stale");
@@ -192,15 +193,15 @@ export class NodeServer {
     });
   }
 
-  #staleCommandsOf({ gateway, stamps }: ProposeRequest): StaleCommands | undefined {
+  #findStaleCommands({ gateway, stamps }: ProposeRequest): StaleCommands | undefined {
     let stale: number[] | undefined;
     stamps?.forEach((stamp, index) => {
       const isInOrder = stamp.after === 0 || this.#deliveries.has(gateway, stamp.after);
-      // The other parts of the message must not get in without this one, so the whole message counts as given up.
-      const isAdmitted = this.#fence.admits(isInOrder ? stamp : { ...stamp, givenUp: stamp.sequence });
+      // The other parts of the message must not enter the log without this one, so the whole message counts as abandoned.
+      const isAdmitted = this.#writeFence.admits(isInOrder ? stamp : { ...stamp, givenUp: stamp.sequence });
       if (!isInOrder || !isAdmitted) (stale ??= []).push(index);
     });
-    return stale && { generation: this.#fence.generation, stamps: stale };
+    return stale && { generation: this.#writeFence.generation, stamps: stale };
   }
 
   #refuse(requester: Requester, reason: "restarted" | "configuration-pending"): void {
@@ -214,7 +215,7 @@ export class NodeServer {
     const request = tryDecode(decodeReadRequest, message.payload);
     if (request === undefined) return requester.answer(malformed());
     const { serializable, minRevision = 0, part } = request;
-    if (part !== undefined) return this.#answerPart(part, message.reply);
+    if (part !== undefined) return this.#servePart(part, message.reply);
     if (this.dependencies.owesJump() && request.reads.some(({ kind }) => kind !== "auth"))
       return this.#refuse(requester, "configuration-pending");
     this.reads += request.reads.length;
@@ -227,7 +228,7 @@ export class NodeServer {
     });
   }
 
-  #answerPart(part: AnswerPartRequest, reply: string | undefined): void {
+  #servePart(part: AnswerPartRequest, reply: string | undefined): void {
     const { answerPart, partsTransport } = this.dependencies;
     if (reply === undefined) answerPart(part);
     else answerPart(part, (bytes) => partsTransport.publish(reply, bytes, { lasting: true }));
@@ -248,57 +249,57 @@ export class NodeServer {
   }
 
   #membership(message: InboundMessage): void {
-    const requester: Requester = { answer: this.#answerTo(message), span: undefined };
-    const order = tryDecode(decodeMembershipOrder, message.payload);
-    if (order === undefined) return requester.answer(malformed());
-    if (order.order.kind === "site")
-      return void this.dependencies.takeSiteOrder(order.order).then(requester.answer);
-    if (order.order.kind === "witness")
-      return void this.dependencies.takeWitnessOrder(order.order.address).then(requester.answer);
-    if (order.order.kind === "move-leader") this.dependencies.leaderChosen?.(order.order.to);
-    this.dependencies.raft.tell({ kind: "membership", order, requester });
+    const requester: Requester = { answer: this.#createResponder(message), span: undefined };
+    const request = tryDecode(decodeMembershipOrder, message.payload);
+    if (request === undefined) return requester.answer(malformed());
+    if (request.order.kind === "site")
+      return void this.dependencies.takeSiteOrder(request.order).then(requester.answer);
+    if (request.order.kind === "witness")
+      return void this.dependencies.takeWitnessOrder(request.order.address).then(requester.answer);
+    if (request.order.kind === "move-leader") this.dependencies.leaderChosen?.(request.order.to);
+    this.dependencies.raft.tell({ kind: "membership", order: request, requester });
   }
 
   #status(message: InboundMessage): void {
     const { transport, status, directPeers } = this.dependencies;
     const { payload, reply } = message;
     const packed = NODE_QUESTIONS.valueIn(message);
-    const answer = this.#answer(packed ?? tryDecode(decodeNodeQuestion, payload) ?? { kind: "status" });
+    const answer = this.#answerQuery(packed ?? tryDecode(decodeNodeQuestion, payload) ?? { kind: "status" });
     if (reply === undefined) return;
-    const own = status();
-    const statusResponse = { directPeers: directPeers().map(wireId), witness: own.witness ?? null };
-    const whole: NodeStatus = { statusResponse, ...own };
-    if (packed?.kind === "status") publishPayload(transport, reply, NODE_STATUSES.pack(whole));
-    else transport.publish(reply, encodeQuestionAnswer(whole, answer));
+    const nodeStatus = status();
+    const statusResponse = { directPeers: directPeers().map(wireId), witness: nodeStatus.witness ?? null };
+    const fullStatus: NodeStatus = { statusResponse, ...nodeStatus };
+    if (packed?.kind === "status") publishPayload(transport, reply, NODE_STATUSES.pack(fullStatus));
+    else transport.publish(reply, encodeQuestionAnswer(fullStatus, answer));
   }
 
-  #answer(question: NodeQuestion): QuestionAnswer {
+  #answerQuery(query: NodeQuestion): QuestionAnswer {
     const { metrics, timeline, backupMemory, expiredLeases } = this.dependencies;
-    const notes = (): AgedNote[] => [
-      ...(contained("metrics", () => [this.#ownNote()]) ?? []),
+    const reports = (): AgedNote[] => [
+      ...(contained("metrics", () => [this.#machineReport()]) ?? []),
       ...this.notes.all(),
-      ...this.#fanoutNotes.all(),
+      ...this.#fanoutReports.all(),
     ];
-    switch (question.kind) {
+    switch (query.kind) {
       case "status":
         return {};
       case "notes":
-        return { notes: [...notes(), ...this.#presenceNotes.all()] };
+        return { notes: [...reports(), ...this.#presenceReports.all()] };
       case "metrics":
-        return { metrics: metrics(), notes: notes() };
+        return { metrics: metrics(), notes: reports() };
       case "timeline":
-        return { timeline: timeline?.answer(question.query) };
+        return { timeline: timeline?.answer(query.query) };
       case "backups":
-        return { backups: backupMemory?.(question.query) };
+        return { backups: backupMemory?.(query.query) };
       case "expired-leases":
-        return { expired: expiredLeases.after(question.after) };
+        return { expired: expiredLeases.after(query.after) };
       case "leave-note":
-        this.keepNote(question.note);
+        this.keepNote(query.note);
         return {};
     }
   }
 
-  #ownNote(): AgedNote {
+  #machineReport(): AgedNote {
     return { sender: "", kind: "machine", json: JSON.stringify(this.dependencies.machine()), ageMs: 0 };
   }
 
@@ -315,21 +316,21 @@ export class NodeServer {
       this.#batchLimit.backlog(gateway, client, this.dependencies.clock.now());
     const headers = (): Headers | undefined => {
       if (gateway === undefined) return waits.headers;
-      const paced = this.#paced(gateway, waits);
+      const batchLimitHeaders = this.#proposalHeaders(gateway, waits);
       const stale = staleCommands?.();
-      return stale === undefined ? paced : { ...paced, ...staleHeaders(stale) };
+      return stale === undefined ? batchLimitHeaders : { ...batchLimitHeaders, ...staleHeaders(stale) };
     };
-    return { answer: this.#answerTo(message, headers), span: waits };
+    return { answer: this.#createResponder(message, headers), span: waits };
   }
 
   /** Returns the headers for the response to a proposal. They tell the gateway if its batches must be smaller. */
-  #paced(gateway: bigint, { headers, appliedAfterMs }: RequestWaits): Headers | undefined {
+  #proposalHeaders(gateway: bigint, { headers, appliedAfterMs }: RequestWaits): Headers | undefined {
     if (appliedAfterMs !== undefined) this.#batchLimit.answered(appliedAfterMs);
     const cost = this.#batchLimit.costFor(gateway, this.dependencies.clock.now());
     return cost < BATCH_COST.max ? { ...headers, ...batchCostHeaders(cost) } : headers;
   }
 
-  #answerTo({ reply }: InboundMessage, headers?: () => Headers | undefined): Requester["answer"] {
+  #createResponder({ reply }: InboundMessage, headers?: () => Headers | undefined): Requester["answer"] {
     const { transport } = this.dependencies;
     return (bytes) => {
       if (reply !== undefined) transport.publish(reply, bytes, { lasting: true, headers: headers?.() });

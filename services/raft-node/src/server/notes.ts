@@ -2,50 +2,47 @@ import type { Clock } from "@quorate/base";
 import { contained } from "@quorate/telemetry";
 import type { AgedNote, Note } from "@quorate/wire";
 
-/** A note on demand serves all questions for this long, so that many readers cost no more than one. */
-const FRESH_MS = 1000;
+/** How long an on-demand report is cached, so that many readers cost no more than one. */
+const ON_DEMAND_CACHE_MS = 1000;
 
-interface NoteLimits {
+interface StatusReportLimits {
   readonly keepMs: number;
   readonly notesMax: number;
   readonly charactersMax: number;
 }
 
-/** Senders repeat their notes at least every ten seconds. */
-const LIMITS: NoteLimits = { keepMs: 25_000, notesMax: 64, charactersMax: 256 * 1024 };
-export const FANOUT_LIMITS: NoteLimits = { ...LIMITS, charactersMax: 16 * 1024 };
-/** A service that dies at night is still reported in the morning. One that nobody starts again is forgotten in the end. */
-export const PRESENCE_LIMITS: NoteLimits = { keepMs: 24 * 3_600_000, notesMax: 256, charactersMax: 4096 };
+/** The default limits. Senders repeat their reports at least every ten seconds. */
+const LIMITS: StatusReportLimits = { keepMs: 25_000, notesMax: 64, charactersMax: 256 * 1024 };
+export const FANOUT_LIMITS: StatusReportLimits = { ...LIMITS, charactersMax: 16 * 1024 };
+/** The limits for presence reports. A service that dies at night is still reported in the morning, and one that nobody starts again is forgotten in the end. */
+export const PRESENCE_LIMITS: StatusReportLimits = { keepMs: 24 * 3_600_000, notesMax: 256, charactersMax: 4096 };
 
-/**
- * The newest note of each gateway and backup agent, for the gateway that makes an overview. These processes may not send
- * messages to each other, but all of them may ask a member for its status.
- */
+/** Stores the newest status report of each gateway and backup agent, for the gateway that builds an overview. These processes may not send messages to each other, but all of them may ask a member for its status. */
 export class Notes {
-  /** The oldest comes first. */
+  /** The reports by sender, oldest first. */
   readonly #bySender = new Map<string, { readonly note: Note; readonly at: number }>();
-  /** Makes the note of a service in this process. It runs only when somebody asks for the notes. */
+  /** Creates the status report of a service in this process. It runs only when somebody asks for the reports. */
   onDemand: (() => Note) | undefined;
-  #demandedAt = -Infinity;
+  #onDemandCreatedAt = -Infinity;
 
   constructor(
     private readonly clock: Clock,
     private readonly limits = LIMITS,
   ) {}
 
-  put(note: Note): void {
-    if (note.sender.length + note.kind.length + note.json.length > this.limits.charactersMax) return;
-    this.#bySender.delete(note.sender);
-    this.#bySender.set(note.sender, { note, at: this.clock.now() });
+  put(report: Note): void {
+    if (report.sender.length + report.kind.length + report.json.length > this.limits.charactersMax) return;
+    this.#bySender.delete(report.sender);
+    this.#bySender.set(report.sender, { note: report, at: this.clock.now() });
     const [oldest] = this.#bySender.keys();
     if (this.#bySender.size > this.limits.notesMax) this.#bySender.delete(oldest!);
   }
 
   all(): AgedNote[] {
-    if (this.onDemand !== undefined && this.clock.now() - this.#demandedAt >= FRESH_MS) {
-      this.#demandedAt = this.clock.now();
-      const note = contained("metrics", this.onDemand);
-      if (note !== undefined) this.put(note);
+    if (this.onDemand !== undefined && this.clock.now() - this.#onDemandCreatedAt >= ON_DEMAND_CACHE_MS) {
+      this.#onDemandCreatedAt = this.clock.now();
+      const report = contained("metrics", this.onDemand);
+      if (report !== undefined) this.put(report);
     }
     const now = this.clock.now();
     return [...this.#bySender.values()]

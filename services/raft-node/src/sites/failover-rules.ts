@@ -30,50 +30,50 @@ export interface FailoverPlan extends SitePlan {
 }
 
 /**
- * A dry run also gets a plan while the cluster lives, because it is the rehearsal.
+ * Returns the plan of a failover, or why it is refused. A dry run gets a plan even while the cluster is alive, because it serves as a rehearsal.
  *
  * @param now In milliseconds since 1970.
  */
 export function judgeFailover(
-  order: Pick<SiteOrder, "site" | "dryRun" | "source">,
+  request: Pick<SiteOrder, "site" | "dryRun" | "source">,
   survey: SiteSurvey,
   now: number,
 ): FailoverPlan | SiteRefusal {
   const { membership, reports } = survey;
   if (!hasStandbys(membership)) return NO_STANDBY;
-  const sites = order.site === "" ? onlySite(survey) : parseSites(order.site);
+  const sites = request.site === "" ? inferSite(survey) : parseSites(request.site);
   if ("refusal" in sites) return sites;
-  const unknown =
-    sites.length === 0 ? order.site : sites.find((one) => votersAt(membership, one).length === 0);
-  if (unknown !== undefined) return unknownSite(unknown, membership);
+  const unknownName =
+    sites.length === 0 ? request.site : sites.find((name) => votersAt(membership, name).length === 0);
+  if (unknownName !== undefined) return unknownSite(unknownName, membership);
   const site = sites.join();
-  const life = signOfLife(survey);
-  if (life !== undefined && !order.dryRun)
+  const aliveReason = describeLiveness(survey);
+  if (aliveReason !== undefined && !request.dryRun)
     return {
-      refusal: `the cluster lives (${life}), so nothing was changed. \`quorate site switch\` moves the votes without a loss`,
+      refusal: `the cluster lives (${aliveReason}), so nothing was changed. \`quorate site switch\` moves the votes without a loss`,
     };
-  const listed = sites.flatMap((one) => votersAt(membership, one));
-  const running = listed.filter(({ id }) => reports.some((one) => one.id === id && one.isSound));
+  const siteMembers = sites.flatMap((name) => votersAt(membership, name));
+  const running = siteMembers.filter(({ id }) => reports.some((report) => report.id === id && report.isSound));
   if (running.length === 0)
     return {
       refusal: `no member of site ${site} runs with whole data. Start one, or name the site that shall take over`,
     };
   // A rehearsal shows what the loss of the other sites would mean.
-  const takesOthers = life === undefined;
-  const others = membership.members.filter(
-    (one) => takesOthers && !listed.includes(one) && votesWithItsSite(membership, one),
+  const mayUseOtherSites = aliveReason === undefined;
+  const otherCandidates = membership.members.filter(
+    (member) => mayUseOtherSites && !siteMembers.includes(member) && votesWithItsSite(membership, member),
   );
-  const source = newestOf([...running.toSorted((a, b) => (a.id < b.id ? -1 : 1)), ...others], survey);
+  const source = findMostUpToDate([...running.toSorted((a, b) => (a.id < b.id ? -1 : 1)), ...otherCandidates], survey);
   const sourceName = nameIn(membership, source.id);
-  if ((order.source ?? sourceName) !== sourceName)
+  if ((request.source ?? sourceName) !== sourceName)
     return {
-      refusal: `the most up-to-date member that answers is ${sourceName} now, and not ${order.source}. Nothing was changed`,
+      refusal: `the most up-to-date member that answers is ${sourceName} now, and not ${request.source}. Nothing was changed`,
     };
-  const missing = listed.filter((one) => !running.includes(one));
+  const missing = siteMembers.filter((member) => !running.includes(member));
   const notes = [
-    life !== undefined && `The cluster lives (${life}), so a failover would be refused now.`,
+    aliveReason !== undefined && `The cluster lives (${aliveReason}), so a failover would be refused now.`,
     `Site ${site} becomes the cluster: ${namesOf(running)}. It goes on with the data of ${sourceName}.`,
-    others.some(({ id }) => id === source.id)
+    otherCandidates.some(({ id }) => id === source.id)
       ? `Keep ${sourceName} running until the command has finished: it has the newest writes, passes them on, and then becomes a standby.`
       : running.length > 1 && "Until the others have followed that member, new writes are on one disk.",
     missing.length > 0 &&
@@ -83,7 +83,7 @@ export function judgeFailover(
     membership.configuration.incomingObject !== undefined &&
       "Warning: this cluster has a witness, so half of its voters take over by themselves. If this site has not, the other one has probably " +
         "claimed the witness, and has served alone since. `quorate witness` tells.",
-    ...lossNotes(source, survey, now),
+    ...describeDataLoss(source, survey, now),
     `The revision jumps. ${AFTERMATH}`,
     "If the other site still runs, both sites take writes and give out locks until they meet. That is a split brain, which you must then resolve.",
     reserveNote(running.length),
@@ -95,58 +95,59 @@ export function judgeFailover(
     clusterId: membership.clusterId,
     sourceId: source.id,
     sites,
-    ...(life === undefined && { source: sourceName }),
+    ...(aliveReason === undefined && { source: sourceName }),
   };
 }
 
-/** Whoever is asked chooses the same source: among equal copies, the first candidate. */
-function newestOf(
+/** Returns the report of the most up-to-date candidate. Among equal copies it is the first candidate, so every member chooses the same source. */
+function findMostUpToDate(
   candidates: readonly ClusterMember[],
   { membership: { clusterId }, reports }: SiteSurvey,
 ): SiteReport {
-  const fit = candidates.flatMap(({ id }) => reports.filter((one) => one.id === id && one.isSound));
+  const healthyReports = candidates.flatMap(({ id }) => reports.filter((report) => report.id === id && report.isSound));
   const lineage = { clusterId, ancestors: [] };
   const [newest] = mostUpToDateFirst(
-    fit.map(({ id, last, revision }) => ({ name: "", where: "", memberId: id, lineage, last, revision })),
+    healthyReports.map(({ id, last, revision }) => ({ name: "", where: "", memberId: id, lineage, last, revision })),
   );
-  return fit.find(({ id }) => id === newest!.memberId)!;
+  return healthyReports.find(({ id }) => id === newest!.memberId)!;
 }
 
-/** A site that was lost in the middle of a switch leaves members that are not standbys. So does a failover that has lost its source. */
-function onlySite({ membership, reports }: SiteSurvey): string[] | SiteRefusal {
-  const answering = membership.members.filter(({ id }) => reports.some((one) => one.id === id));
-  const joining = answering.filter(({ standing }) => standing === "joining" && membership.isUnused === true);
-  const standbys = standbysOf(membership).filter((one) => answering.includes(one));
-  const sites = sitesAmong([joining, standbys, answering].find((some) => some.length > 0) ?? []);
+/** Infers the site of a failover that names none, from the members that answer. They need not be standbys: a site that was lost in the middle of a switch leaves other members, and so does a failover that has lost its source. */
+function inferSite({ membership, reports }: SiteSurvey): string[] | SiteRefusal {
+  const responsive = membership.members.filter(({ id }) => reports.some((report) => report.id === id));
+  const joining = responsive.filter(({ standing }) => standing === "joining" && membership.isUnused === true);
+  const standbys = standbysOf(membership).filter((member) => responsive.includes(member));
+  const sites = sitesAmong([joining, standbys, responsive].find((group) => group.length > 0) ?? []);
   if (sites.length === 0) return unknownSite("", membership);
   return sites.length === 1
     ? sites
     : { refusal: `members of several sites answer. Name one of them: ${sites.join(", ")}` };
 }
 
-function signOfLife({ membership, reports }: SiteSurvey): string | undefined {
-  const led = reports.find(({ hasLeader }) => hasLeader);
-  if (led !== undefined) {
+/** Describes the evidence that the cluster is alive: a leader, or a running majority. `undefined` if there is none. */
+function describeLiveness({ membership, reports }: SiteSurvey): string | undefined {
+  const reportWithLeader = reports.find(({ hasLeader }) => hasLeader);
+  if (reportWithLeader !== undefined) {
     const sites = sitesAmong(
       membership.members.filter(({ id }) => membership.configuration.incoming.includes(id)),
     );
-    return `${nameIn(membership, led.id)} has a leader${sites.length === 1 ? `, and site ${sites[0]} has the votes` : ""}`;
+    return `${nameIn(membership, reportWithLeader.id)} has a leader${sites.length === 1 ? `, and site ${sites[0]} has the votes` : ""}`;
   }
-  const votes = (member: MemberId): boolean =>
+  const canVote = (member: MemberId): boolean =>
     reports.some(({ id, isSound, isAwaiting }) => id === member && isSound && isAwaiting !== true);
-  return isQuorum(membership.configuration, votes) ? "a majority of the voters runs" : undefined;
+  return isQuorum(membership.configuration, canVote) ? "a majority of the voters runs" : undefined;
 }
 
-function lossNotes(source: SiteReport, { membership, reports }: SiteSurvey, now: number): string[] {
+function describeDataLoss(source: SiteReport, { membership, reports }: SiteSurvey, now: number): string[] {
   const { revision, writtenAt, hasLeader } = source;
-  const fuller = reports.filter(
-    (one) => !hasLeader && compareLogEnds(one.last, source.last) > 0 && one.revision > revision,
+  const newerCopies = reports.filter(
+    (report) => !hasLeader && compareLogEnds(report.last, source.last) > 0 && report.revision > revision,
   );
   return [
     `May be lost: writes after revision ${revision} that have not reached ${nameIn(membership, source.id)}; ${ageText(writtenAt, now)}.`,
-    ...fuller.map(
-      (one) =>
-        `Also missing: ${keptRevisionsText({ fromRevision: revision + 1, toRevision: one.revision })}, which ${nameIn(membership, one.id)} has. It quarantines them.`,
+    ...newerCopies.map(
+      (report) =>
+        `Also missing: ${keptRevisionsText({ fromRevision: revision + 1, toRevision: report.revision })}, which ${nameIn(membership, report.id)} has. It quarantines them.`,
     ),
   ];
 }

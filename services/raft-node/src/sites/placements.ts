@@ -5,7 +5,7 @@ import type { Membership } from "@quorate/state-machine";
 
 export const DEFAULT_LEADER_PRIORITY = 1;
 
-/** What the flags of a member say about its place in the cluster. */
+/** A member's site, leader priority and standby role, as its flags give them. */
 export interface Placement extends StandbyFlag {
   readonly site?: string | undefined;
   readonly leaderPriority: number;
@@ -17,7 +17,7 @@ export interface ChosenLeader {
   readonly term: number;
 }
 
-/** What a member tells all others about itself. */
+/** The message with which a member announces its placement to all others. */
 export interface Introduction extends Placement {
   readonly kind: "introduction";
   readonly id: MemberId;
@@ -26,25 +26,25 @@ export interface Introduction extends Placement {
   readonly chosen?: ChosenLeader | undefined;
 }
 
-const INTRODUCE_MS = 2000;
-/** A member that was started again without its priority says nothing. So a priority that is not repeated ends. */
-const PRIORITY_MS = 5 * INTRODUCE_MS;
+const ANNOUNCE_EVERY_MS = 2000;
+/** A priority expires unless it is announced again within this time. That is needed because a member that restarts without a priority announces nothing. */
+const PRIORITY_TTL_MS = 5 * ANNOUNCE_EVERY_MS;
 
 /**
  * Knows the sites and priorities of the members. No vote and no commit depends on them, so they need not be in the log, and a flag can
  * change them at any start. Members only tell each other. A member with neither a site nor a priority sends nothing.
  */
 export class Placements {
-  /** By id in hexadecimal. */
+  /** The site of each member, by its id in hexadecimal. */
   readonly #sites = new Map<string, string | undefined>();
   readonly #priorities = new Map<MemberId, { readonly priority: number; readonly heardAt: Instant }>();
   /** The last `move-leader` that this member has got as the leader. */
   #chosen: ChosenLeader | undefined;
   /** The last term for which this member was chosen. A refused `move-leader` may have named another member for the same term. */
   #chosenTerm = 0;
-  #introducedAt = -Infinity;
+  #announcedAt = -Infinity;
   /** True if another member still knows the site of an earlier start of this one. */
-  #isMistaken = false;
+  #hasPeerWithStaleSite = false;
 
   constructor(
     private readonly memberId: MemberId,
@@ -53,7 +53,7 @@ export class Placements {
     this.#sites.set(hexId(memberId), own.site);
   }
 
-  /** By the members' ids in hexadecimal. */
+  /** The known sites, by the members' ids in hexadecimal. */
   get sites(): Record<string, string> {
     return Object.fromEntries(
       [...this.#sites].flatMap(([id, site]) => (site === undefined ? [] : [[id, site]])),
@@ -65,9 +65,9 @@ export class Placements {
   }
 
   priorityOf(member: MemberId, now: Instant): number {
-    const known = this.#priorities.get(member);
-    return known !== undefined && now - known.heardAt < PRIORITY_MS
-      ? known.priority
+    const entry = this.#priorities.get(member);
+    return entry !== undefined && now - entry.heardAt < PRIORITY_TTL_MS
+      ? entry.priority
       : DEFAULT_LEADER_PRIORITY;
   }
 
@@ -77,41 +77,41 @@ export class Placements {
   }
 
   heard({ id, site, leaderPriority, sites, chosen }: Introduction, now: Instant): void {
-    for (const [other, its] of Object.entries(sites))
-      if (!this.#sites.has(other)) this.#sites.set(other, its);
+    for (const [otherId, otherSite] of Object.entries(sites))
+      if (!this.#sites.has(otherId)) this.#sites.set(otherId, otherSite);
     this.#sites.set(hexId(id), site);
     this.#priorities.set(id, { priority: leaderPriority, heardAt: now });
-    this.#isMistaken ||= (sites[hexId(this.memberId)] ?? this.own.site) !== this.own.site;
+    this.#hasPeerWithStaleSite ||= (sites[hexId(this.memberId)] ?? this.own.site) !== this.own.site;
     if (chosen?.id === this.memberId) this.#chosenTerm = Math.max(this.#chosenTerm, chosen.term);
   }
 
-  /** The others hear of the choice with the next introduction, which is due at once. */
+  /** Records an operator's `move-leader`. The others learn of it with the next announcement, which is due at once. */
   choose(chosen: ChosenLeader): void {
     this.#chosen = chosen;
     if (chosen.id === this.memberId) this.#chosenTerm = chosen.term;
-    this.#introducedAt = -Infinity;
+    this.#announcedAt = -Infinity;
   }
 
-  /** An introduction is due at once, because a member may be new. */
+  /** Updates the sites after a membership change. An announcement is due at once, because a member may be new. */
   membersChanged({ members, removed }: Pick<Membership, "members" | "removed">): void {
     for (const { id, site } of members)
       if (site !== undefined && !this.#sites.has(hexId(id))) this.#sites.set(hexId(id), site);
-    this.#introducedAt = -Infinity;
+    this.#announcedAt = -Infinity;
     for (const id of removed) {
       this.#sites.delete(hexId(id));
       this.#priorities.delete(id);
     }
   }
 
-  /** Returns what this member must tell the others now, if anything. */
+  /** Returns the announcement that this member must send now, if any. */
   takeIntroduction(term: number, now: Instant): Introduction | undefined {
-    if (now - this.#introducedAt < INTRODUCE_MS) return undefined;
+    if (now - this.#announcedAt < ANNOUNCE_EVERY_MS) return undefined;
     const chosen = this.#chosen !== undefined && this.#chosen.term >= term ? this.#chosen : undefined;
-    const isPlaced = this.own.site !== undefined || this.own.leaderPriority !== DEFAULT_LEADER_PRIORITY;
-    if (!isPlaced && !this.#isMistaken && (chosen === undefined || this.#priorities.size === 0))
+    const hasPlacement = this.own.site !== undefined || this.own.leaderPriority !== DEFAULT_LEADER_PRIORITY;
+    if (!hasPlacement && !this.#hasPeerWithStaleSite && (chosen === undefined || this.#priorities.size === 0))
       return undefined;
-    this.#introducedAt = now;
-    this.#isMistaken = false;
+    this.#announcedAt = now;
+    this.#hasPeerWithStaleSite = false;
     return { kind: "introduction", id: this.memberId, ...this.own, sites: this.sites, chosen };
   }
 }

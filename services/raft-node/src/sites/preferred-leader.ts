@@ -1,15 +1,12 @@
 /**
- * Decides when a leader hands over to a member with a higher priority.
+ * Decides when a leader transfers its leadership to a member with a higher priority.
  *
- * Priorities could change the election itself, as longer timeouts or refused votes. Then a cluster would wait for a preferred member that
- * is down or behind. So any voter wins an election as before, and the winner hands over afterwards, to a member that has kept up for a
- * while. Each attempt holds writes for a moment, and may be in vain: the transfer may fail, or the new leader may lose its majority again.
- * So each further attempt waits twice as long.
+ * Priorities could change the election itself, as longer timeouts or refused votes. Then a cluster would wait for a preferred member that is down or behind. So any voter can win an election, and the winner transfers the leadership afterwards, to a member that has kept up for a while. Each attempt blocks writes for a moment, and may be in vain: the transfer may fail, or the new leader may lose its majority again. So each further attempt waits twice as long.
  */
 import type { Instant } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 
-/** Another voter, as the leader has found it. */
+/** A voter that could take over the leadership, as the leader has observed it. */
 export interface Successor {
   readonly id: MemberId;
   readonly priority: number;
@@ -17,11 +14,11 @@ export interface Successor {
   readonly stableMs: number;
 }
 
-const WAIT_MS_MAX = 5 * 60_000;
-/** Attempts that were followed by so long a time without another one have worked. */
-const FORGIVEN_MS = 2 * WAIT_MS_MAX;
+const BACKOFF_MS_MAX = 5 * 60_000;
+/** After this long without an attempt, the earlier attempts count as successful, and the backoff is reset. */
+const BACKOFF_RESET_MS = 2 * BACKOFF_MS_MAX;
 
-/** The attempts of one member to hand over. They count across its terms. */
+/** Tracks one member's attempts to transfer the leadership, and their backoff. The attempts count across its terms. */
 export class PreferredLeader {
   #attempts = 0;
   #attemptedAt = -Infinity;
@@ -32,14 +29,14 @@ export class PreferredLeader {
     private readonly stableAfterMs: number,
   ) {}
 
-  /** Returns the voter to which this member must hand over now, if there is one. That counts as an attempt. */
+  /** Returns the voter to which this member must transfer the leadership now, if there is one. That counts as an attempt. */
   takeSuccessor(voters: readonly Successor[], now: Instant): Successor | undefined {
     const sinceMs = now - this.#attemptedAt;
-    if (sinceMs >= FORGIVEN_MS) this.#attempts = 0;
+    if (sinceMs >= BACKOFF_RESET_MS) this.#attempts = 0;
     const waitMs = this.#waitMs();
     const [successor] = voters
       .filter(({ priority, stableMs }) => priority > this.ownPriority && Math.min(stableMs, sinceMs) > waitMs)
-      .sort((one, other) => other.priority - one.priority);
+      .sort((a, b) => b.priority - a.priority);
     if (successor === undefined) return undefined;
     this.#attempts += 1;
     this.#attemptedAt = now;
@@ -48,6 +45,6 @@ export class PreferredLeader {
 
   #waitMs(): number {
     if (this.#attempts === 0 && this.ownPriority === 0) return 0;
-    return Math.min(this.stableAfterMs * 2 ** this.#attempts, WAIT_MS_MAX);
+    return Math.min(this.stableAfterMs * 2 ** this.#attempts, BACKOFF_MS_MAX);
   }
 }

@@ -32,43 +32,39 @@ export interface SiteOrdersDependencies {
   readonly raft: ActorRef<RaftMessage>;
   readonly view: () => NodeView;
   readonly clock: Clock;
-  /** As of the applied state. */
+  /** The membership in the applied state at the start. */
   readonly membership: Membership;
-  /** It has whole data, and can apply entries. */
+  /** Whether this member has intact data, and can apply entries. */
   readonly isWorking: () => boolean;
   /** Returns the milliseconds since 1970. */
   readonly wallClock: () => number;
-  /** See `SiteReport`. */
+  /** Returns when the leader wrote this member's newest revision. See `SiteReport`. */
   readonly writtenAt: () => number | undefined;
-  /** Default: this member can't be the source of one. */
+  /** What this member needs to take part in a failover. Default: it can't be the source of one. */
   readonly failover?: {
     drawId(): bigint;
     record(): Pick<MemberRecord, "proposedFailovers" | "splitBrain">;
-    /** Stores them in the record. */
+    /** Stores the cluster ids of the proposed failovers in the member's record. */
     note(proposals: readonly bigint[]): Promise<void>;
-    /** Stores the order, and lets this member start again soon. */
-    begin(order: InPlaceOrder): Promise<void>;
+    /** Stores the recovery intent, and lets this member restart soon. */
+    begin(intent: InPlaceOrder): Promise<void>;
   };
 }
 
-const MEMBER = ID.transform((id) => id as MemberId);
+const MEMBER_ID = ID.transform((id) => id as MemberId);
 
-/** JSON on `Subjects.founding`, where only members may publish. */
-const QUESTION = z.object({
+/** The schema of a site request between members. It is JSON on the bootstrap subject, where only members may publish. */
+const SITE_QUERY = z.object({
   kind: z.literal("site"),
   cluster: z.object({ clusterId: ID, mark: z.number().optional() }),
-  /**
-   * Asks the receiver to note a failover before it begins. Its source is silent while it starts again, and may die there. Nobody else then
-   * knows whether the new cluster exists, so the next failover must replace that one too. `seen` has the proposals that the sender
-   * knows of. The receiver refuses if it has noted another one since, so two operators at once don't make two clusters.
-   */
-  proposed: z.object({ source: MEMBER, clusterId: ID, seen: z.array(ID).optional() }).optional(),
-  /** All have noted it, and the receiver is the source. See `FailoverPlan` for `sites`. */
+  /** Asks the receiver to record a failover before it begins. Its source is unreachable while it restarts, and may die there. Nobody else then knows whether the new cluster exists, so the next failover must replace that one too. `seen` has the proposals that the sender knows of. The receiver refuses if it has recorded another one since, so two operators at once don't make two clusters. */
+  proposed: z.object({ source: MEMBER_ID, clusterId: ID, seen: z.array(ID).optional() }).optional(),
+  /** Tells the source to begin, once all members have recorded the proposal. See `FailoverPlan` for `sites`. */
   begin: z.object({ abandoned: z.array(ID), sites: z.array(z.string()).readonly().optional() }).optional(),
 });
 
-const ANSWER = z.object({
-  id: MEMBER,
+const SITE_RESPONSE = z.object({
+  id: MEMBER_ID,
   last: z.object({ term: z.number(), index: z.number() }),
   applied: z.number(),
   revision: z.number(),
@@ -76,8 +72,8 @@ const ANSWER = z.object({
   hasLeader: z.boolean(),
   isAwaiting: z.boolean().optional(),
   writtenAt: z.number().optional(),
-  /** That of the proposal, once it is noted. */
-  source: MEMBER.optional(),
+  /** The source of the proposed failover, once this member has recorded the proposal. */
+  source: MEMBER_ID.optional(),
   /** An id for the cluster that this member would begin. */
   offer: ID.optional(),
   abandoned: z.array(ID).readonly().optional(),
@@ -86,16 +82,16 @@ const ANSWER = z.object({
   failure: z.string().optional(),
 });
 
-type Question = z.infer<typeof QUESTION>;
-type Answer = z.infer<typeof ANSWER>;
+type SiteQuery = z.infer<typeof SITE_QUERY>;
+type SiteResponse = z.infer<typeof SITE_RESPONSE>;
 
-/** The members of a lost site cost this much, until the brokers have noticed the loss. */
-const ANSWER_MS = 1000;
-/** The source syncs its order first. */
-const BEGIN_MS = 3000;
-/** A lineage has room for no more. An unnamed cluster keeps its writes until a person decides. */
+/** How long to wait for a member's response. The members of a lost site take all of it, until the brokers have noticed the loss. */
+const RESPONSE_TIMEOUT_MS = 1000;
+/** How long to wait for the source to begin the failover. It syncs its recovery intent first. */
+const BEGIN_TIMEOUT_MS = 3000;
+/** The most proposed failovers that a member records, because a lineage can't name more. A cluster that is not named keeps its writes until an operator decides. */
 const PROPOSALS_MAX = 2;
-/** A switch waits for standbys that lag by more. */
+/** The most that a standby may lag for a switch to go ahead. */
 const LAG_MS_MAX = 1000;
 
 /** Carries out an operator's switch or failover by their rules, answers the other members about them, and knows the lag of the standbys. */
@@ -103,8 +99,8 @@ export class SiteOrders {
   #lag = new StandbyLag();
   #membership: Membership;
   #subscription: Subscription | undefined;
-  #offer: bigint | undefined;
-  #beginning: Promise<bigint> | undefined;
+  #offeredClusterId: bigint | undefined;
+  #failoverStart: Promise<bigint> | undefined;
 
   constructor(
     private readonly lineage: Lineage,
@@ -113,7 +109,7 @@ export class SiteOrders {
     this.#membership = dependencies.membership;
   }
 
-  /** By their ids in hexadecimal. Only a leader tells them. The lag is unknown until a standby has acknowledged an entry to it. */
+  /** The name and lag of each standby, by its id in hexadecimal. Only a leader knows them. The lag is unknown until a standby has acknowledged an entry to it. */
   get standbys(): Record<string, { readonly name: string; readonly lag?: Lag | undefined }> {
     const { view, clock } = this.dependencies;
     const { peers } = view().raft;
@@ -131,8 +127,8 @@ export class SiteOrders {
   open(): void {
     const { view } = this.dependencies;
     const self = view().raft.memberId;
-    this.#subscription = serveFounding(this.dependencies, self, ["sites", QUESTION], (question, answer) => {
-      if (isSameCluster(question.cluster, this.lineage)) void this.#answer(question).then(answer);
+    this.#subscription = serveFounding(this.dependencies, self, ["sites", SITE_QUERY], (query, answer) => {
+      if (isSameCluster(query.cluster, this.lineage)) void this.#answerQuery(query).then(answer);
     });
     this.applied(view().position);
   }
@@ -142,7 +138,7 @@ export class SiteOrders {
   }
 
   membershipApplied(membership: Membership): void {
-    // The jump of the revision in a failover is no lag.
+    // The revision jump of a failover must not count as lag.
     if (membership.clusterId !== this.#membership.clusterId) this.#lag = new StandbyLag();
     this.#membership = membership;
   }
@@ -151,9 +147,13 @@ export class SiteOrders {
     if (this.hasStandbys) this.#lag.applied({ index, revision, at: this.dependencies.clock.now() });
   }
 
-  /** @returns The response for the gateway. */
-  async take(order: SiteOrder): Promise<Uint8Array> {
-    return order.isFailover ? encoded(await this.#failOver(order)) : await this.#switch(order);
+  /**
+   * Performs a switch or a failover.
+   *
+   * @returns The response for the gateway.
+   */
+  async take(request: SiteOrder): Promise<Uint8Array> {
+    return request.isFailover ? encodeResponse(await this.#failOver(request)) : await this.#switch(request);
   }
 
   get hasStandbys(): boolean {
@@ -165,18 +165,18 @@ export class SiteOrders {
     if (view().raft.role !== "leader") return refusal("not-leader", view().raft);
     const recentIndex = this.#lag.indexAt(clock.now() - LAG_MS_MAX);
     const plan = judgeSwitch(site, await this.#survey(), recentIndex);
-    if ("refusal" in plan || plan.change === undefined || dryRun) return encoded(plan);
+    if ("refusal" in plan || plan.change === undefined || dryRun) return encodeResponse(plan);
     const { change } = plan;
     return await new Promise((resolve) =>
       raft.tell(
         ownChange(change, (isApplied, answer) =>
-          resolve(isApplied ? encoded(plan) : Uint8Array.from(answer)),
+          resolve(isApplied ? encodeResponse(plan) : Uint8Array.from(answer)),
         ),
       ),
     );
   }
 
-  async #failOver(order: SiteOrder): Promise<SitePlan | SiteRefusal> {
+  async #failOver(request: SiteOrder): Promise<SitePlan | SiteRefusal> {
     const { failover, wallClock } = this.dependencies;
     if (failover?.record().splitBrain.state === "fenced")
       return {
@@ -184,19 +184,19 @@ export class SiteOrders {
           "this side of a split brain has stopped serving. `quorate doctor` gives the command that keeps a side",
       };
     const survey = await this.#survey();
-    const plan = judgeFailover(order, survey, wallClock());
-    if ("refusal" in plan || order.dryRun) return plan;
+    const plan = judgeFailover(request, survey, wallClock());
+    if ("refusal" in plan || request.dryRun) return plan;
     const { id: source, offer: clusterId = 0n } = survey.reports.find(({ id }) => id === plan.sourceId)!;
-    const seen = new Set(survey.reports.flatMap((report) => report.abandoned ?? []));
-    const abandoned = [...seen].filter((id) => id !== clusterId);
+    const knownProposals = new Set(survey.reports.flatMap((report) => report.abandoned ?? []));
+    const abandoned = [...knownProposals].filter((id) => id !== clusterId);
     const proposed = { source, clusterId, seen: abandoned };
-    const answers = await Promise.all(survey.reports.map(({ id }) => this.#ask(id, { proposed })));
+    const answers = await Promise.all(survey.reports.map(({ id }) => this.#queryMember(id, { proposed })));
     if (answers.some((answer) => answer?.source !== source))
       return {
         refusal:
           "a member has stopped, has found a leader, or takes part in another failover. Look at `quorate status`, and try again",
       };
-    const answer = await this.#ask(source, { proposed, begin: { abandoned, sites: plan.sites } }, BEGIN_MS);
+    const answer = await this.#queryMember(source, { proposed, begin: { abandoned, sites: plan.sites } }, BEGIN_TIMEOUT_MS);
     if (answer?.begun !== undefined) return { ...plan, clusterId: answer.begun };
     return {
       refusal:
@@ -206,44 +206,44 @@ export class SiteOrders {
     };
   }
 
-  async #survey(): Promise<{ readonly membership: Membership; readonly reports: readonly Answer[] }> {
-    const answers = await Promise.all(this.#membership.members.map(({ id }) => this.#ask(id, {})));
+  async #survey(): Promise<{ readonly membership: Membership; readonly reports: readonly SiteResponse[] }> {
+    const answers = await Promise.all(this.#membership.members.map(({ id }) => this.#queryMember(id, {})));
     return { membership: this.#membership, reports: answers.filter((answer) => answer !== undefined) };
   }
 
-  async #ask(
+  async #queryMember(
     member: MemberId,
-    asked: Pick<Question, "proposed" | "begin">,
-    withinMs = ANSWER_MS,
-  ): Promise<Answer | undefined> {
+    fields: Pick<SiteQuery, "proposed" | "begin">,
+    withinMs = RESPONSE_TIMEOUT_MS,
+  ): Promise<SiteResponse | undefined> {
     const { clusterId, mark } = this.lineage;
-    const question: Question = { kind: "site", cluster: { clusterId, mark }, ...asked };
-    if (member === this.dependencies.view().raft.memberId) return await this.#answer(question);
-    return await askFounding(this.dependencies, member, question, ANSWER, withinMs);
+    const query: SiteQuery = { kind: "site", cluster: { clusterId, mark }, ...fields };
+    if (member === this.dependencies.view().raft.memberId) return await this.#answerQuery(query);
+    return await askFounding(this.dependencies, member, query, SITE_RESPONSE, withinMs);
   }
 
-  async #answer({ proposed, begin }: Question): Promise<Answer> {
+  async #answerQuery({ proposed, begin }: SiteQuery): Promise<SiteResponse> {
     const { failover } = this.dependencies;
-    const report = this.#report();
-    if (proposed === undefined) return { ...report, offer: (this.#offer ??= failover?.drawId()) };
+    const report = this.#buildReport();
+    if (proposed === undefined) return { ...report, offer: (this.#offeredClusterId ??= failover?.drawId()) };
     const { source, clusterId, seen } = proposed;
     const others = (report.abandoned ?? []).filter((id) => id !== clusterId);
     if (report.hasLeader || others.some((id) => seen?.includes(id) === false)) return report;
     try {
       if (begin === undefined) await failover?.note([clusterId, ...others].slice(0, PROPOSALS_MAX));
       else
-        this.#beginning ??= failover?.begin(this.#orderFor(clusterId, begin, report)).then(() => clusterId);
-      return { ...report, source, begun: await this.#beginning };
+        this.#failoverStart ??= failover?.begin(this.#createRecoveryIntent(clusterId, begin, report)).then(() => clusterId);
+      return { ...report, source, begun: await this.#failoverStart };
     } catch (error) {
-      // A member that can't take notes must not keep the others from failing over.
-      this.#beginning = undefined;
+      // A member that can't store the proposal must not keep the others from failing over.
+      this.#failoverStart = undefined;
       return { ...report, source, failure: messageOf(error) };
     }
   }
 
-  #orderFor(
+  #createRecoveryIntent(
     clusterId: bigint,
-    { abandoned, sites }: NonNullable<Question["begin"]>,
+    { abandoned, sites }: NonNullable<SiteQuery["begin"]>,
     { last, revision }: SiteReport,
   ): InPlaceOrder {
     const at = this.dependencies.wallClock();
@@ -261,7 +261,7 @@ export class SiteOrders {
     });
   }
 
-  #report(): SiteReport {
+  #buildReport(): SiteReport {
     const { view, isWorking, writtenAt, failover } = this.dependencies;
     const { raft, position, condition } = view();
     const { memberId: id, last, leader } = raft;
@@ -280,6 +280,6 @@ export class SiteOrders {
   }
 }
 
-function encoded(result: SitePlan | SiteRefusal): Uint8Array {
+function encodeResponse(result: SitePlan | SiteRefusal): Uint8Array {
   return answerWith([{ ok: true, bytes: encodeSiteResult(result) }]);
 }

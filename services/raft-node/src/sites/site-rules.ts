@@ -16,35 +16,39 @@ import {
 } from "@quorate/state-machine";
 import type { SitePlan, SiteRefusal } from "@quorate/wire";
 
-/** What a running member tells about itself. */
+/** What a running member reports about itself for a switch or a failover. */
 export interface SiteReport {
   readonly id: MemberId;
   readonly last: LogEnd;
   readonly applied: number;
   readonly revision: number;
-  /** It serves, can apply entries, and no alarm names it. */
+  /** True if the member serves, can apply entries, and no alarm names it. */
   readonly isSound: boolean;
   readonly hasLeader: boolean;
-  /** It has followed a recovery and lacks its entry, so it can't help to elect a leader. */
+  /** True if the member has followed a recovery and lacks its entry, so that it can't help to elect a leader. */
   readonly isAwaiting?: boolean | undefined;
   /** When the leader wrote its newest revision, in milliseconds since 1970. */
   readonly writtenAt?: number | undefined;
-  /** The clusters of earlier failovers that were proposed to it, and of which it has heard nothing since. */
+  /** The ids of the clusters of earlier failovers that were proposed to the member, and whose outcome it doesn't know. */
   readonly abandoned?: readonly bigint[] | undefined;
 }
 
 export interface SiteSurvey {
-  /** As the asking member has applied it. */
+  /** The membership as the asking member has applied it. */
   readonly membership: Membership;
   readonly reports: readonly SiteReport[];
 }
 
-/** Splits the `site` of an order, such as "a,b,c". The name of a site has no comma. */
+/** Splits the `site` of a request, such as "a,b,c". The name of a site has no comma. */
 export function parseSites(list: string): string[] {
   return [...new Set(list.split(",").flatMap((name) => name.trim() || []))];
 }
 
-/** @param recentIndex What the leader had applied a moment ago. Writes would wait for a new voter that lags more. */
+/**
+ * Returns the plan for moving the votes to the sites in `list`, or why that is refused.
+ *
+ * @param recentIndex What the leader had applied a moment ago. Writes would wait for a new voter that lags more.
+ */
 export function judgeSwitch(
   list: string,
   { membership, reports }: SiteSurvey,
@@ -52,40 +56,40 @@ export function judgeSwitch(
 ): (SitePlan & { readonly change?: MembershipChange }) | SiteRefusal {
   const { members, configuration, clusterId } = membership;
   const sites = parseSites(list);
-  const unknown = sites.length === 0 ? list : sites.find((one) => votersAt(membership, one).length === 0);
-  if (unknown !== undefined) return unknownSite(unknown, membership);
+  const unknownName = sites.length === 0 ? list : sites.find((name) => votersAt(membership, name).length === 0);
+  if (unknownName !== undefined) return unknownSite(unknownName, membership);
   const site = sites.join();
-  const voters = sites.flatMap((one) => votersAt(membership, one));
+  const voters = sites.flatMap((name) => votersAt(membership, name));
   const plan = { site, voters: voters.map(nameOf).sort(), clusterId };
-  const former = members.filter((one) => configuration.incoming.includes(one.id) && !voters.includes(one));
-  const gaining = voters.filter(({ id }) => !configuration.incoming.includes(id));
-  if (former.length + gaining.length === 0)
+  const demoted = members.filter((member) => configuration.incoming.includes(member.id) && !voters.includes(member));
+  const promoted = voters.filter(({ id }) => !configuration.incoming.includes(id));
+  if (demoted.length + promoted.length === 0)
     return { ...plan, notes: [`Site ${site} has the votes already.`] };
-  if (gaining.length === 0) return { refusal: `site ${site} has no standby` };
+  if (promoted.length === 0) return { refusal: `site ${site} has no standby` };
   if (isJoint(configuration) || members.some(({ replaces }) => replaces !== undefined))
     return {
       refusal: "another change of the members is not finished. `quorate doctor` says what it waits for",
     };
-  const unfit = voters.filter(
-    ({ id }) => !reports.some((one) => one.id === id && one.isSound && one.applied >= recentIndex),
+  const notReady = voters.filter(
+    ({ id }) => !reports.some((report) => report.id === id && report.isSound && report.applied >= recentIndex),
   );
-  if (unfit.length > 0)
+  if (notReady.length > 0)
     return {
-      refusal: `every member of site ${site} must run and keep up, and these don't: ${namesOf(unfit)}. Wait for them, or remove them`,
+      refusal: `every member of site ${site} must run and keep up, and these don't: ${namesOf(notReady)}. Wait for them, or remove them`,
     };
-  const nowhere = former.filter((one) => one.site === undefined);
+  const withoutSite = demoted.filter((member) => member.site === undefined);
   const notes = [
     `The votes move to site ${site}: ${namesOf(voters)}. Nothing is lost.`,
-    former.length > 0 && `These voters become standbys: ${namesOf(former)}.`,
-    nowhere.length > 0 && `Warning: the way back needs --site at ${namesOf(nowhere)}.`,
-    sites.length === 1 && fewerVotersNote(site, voters.length, membership),
+    demoted.length > 0 && `These voters become standbys: ${namesOf(demoted)}.`,
+    withoutSite.length > 0 && `Warning: the way back needs --site at ${namesOf(withoutSite)}.`,
+    sites.length === 1 && fewerVotersWarning(site, voters.length, membership),
     reserveNote(voters.length),
   ].filter((note) => note !== false);
   return { ...plan, notes, change: { kind: "switch", voters: voters.map(({ id }) => id) } };
 }
 
-/** An operator who returns to three zones may name only one of them, and would get a single voter. */
-function fewerVotersNote(
+/** Returns a warning if the switch reduces the number of voters. An operator who returns to three zones may name only one of them, and would get a single voter. */
+function fewerVotersWarning(
   site: string,
   voters: number,
   { members, configuration }: Membership,
@@ -99,7 +103,7 @@ function fewerVotersNote(
   );
 }
 
-/** Also true until a failover has taken a write. It may have given the votes to all sites, and must be repeated if its source is lost. */
+/** Whether the cluster can fail over. That is also true until a failover has taken a write: it may have given the votes to all sites, and must be repeated if its source is lost. */
 export function hasStandbys(membership: Membership): boolean {
   return membership.isUnused === true || standbysOf(membership).length > 0;
 }
@@ -125,7 +129,7 @@ export function sitesAmong(members: readonly ClusterMember[]): string[] {
 }
 
 export function nameIn({ members }: Membership, id: MemberId): string {
-  return nameOf(members.find((one) => one.id === id) ?? { id, name: "" });
+  return nameOf(members.find((member) => member.id === id) ?? { id, name: "" });
 }
 
 export function nameOf({ id, name }: Pick<ClusterMember, "id" | "name">): string {

@@ -4,7 +4,7 @@ import type { KeyValueIterator, KeyValueStore } from "@quorate/storage";
 import type { ColumnRows } from "@quorate/wire";
 
 export interface ChunkRowsOptions {
-  /** The columns, in the order in which they are read. Rows that are in memory may stand in place of one. */
+  /** The columns, in the order in which they are read. A column may be given as rows in memory instead of a name. */
   readonly columns: readonly (StateColumn | ColumnRows)[];
   /** The first row of a column, if it is not read from its beginning. */
   readonly from?: { readonly [column in StateColumn]?: Uint8Array };
@@ -22,11 +22,11 @@ interface Section {
   readonly values: Uint8Array[];
 }
 
-type Rows = Pick<KeyValueIterator, "next" | "load" | typeof Symbol.dispose>;
+type RowIterator = Pick<KeyValueIterator, "next" | "load" | typeof Symbol.dispose>;
 
 /** Divides the rows of some columns into chunks. Another thread reads the disk, so that writes don't wait for it. */
 export class ChunkRows implements Disposable {
-  readonly #columns: { readonly column: string; readonly rows: Rows }[];
+  readonly #columns: { readonly column: string; readonly rows: RowIterator }[];
   readonly #total = { rows: 0, bytes: 0 };
   /** The chunk that is being filled. */
   readonly #sections: Section[] = [];
@@ -38,26 +38,31 @@ export class ChunkRows implements Disposable {
     private readonly options: ChunkRowsOptions,
     private readonly dependencies: {
       readonly store: KeyValueStore<StateColumn>;
-      /** Called when `next` can go on. */
+      /** Called when rows have been loaded from disk, so that `next` can go on. */
       readonly loaded: () => void;
     },
   ) {
     this.#columns = options.columns.map((column) => {
       if (typeof column !== "string") return { column: column.column, rows: rowsInMemory(column) };
-      const [from = EMPTY_BYTES, to] = [options.from?.[column], options.to?.[column]];
+      const from = options.from?.[column] ?? EMPTY_BYTES;
+      const to = options.to?.[column];
       return { column, rows: dependencies.store.scan(column, from, to, { loads: true, expect: Infinity }) };
     });
   }
 
-  /** Known once `next` has returned the last chunk. */
+  /** The rows and bytes of all chunks. `undefined` until `next` has returned the last chunk. */
   get total(): { readonly rows: number; readonly bytes: number } | undefined {
     return this.#columns.length === 0 ? this.#total : undefined;
   }
 
-  /** Returns the rows of the next chunk; `undefined`: call it again after `loaded`. @param bytesMax In place of `chunkBytesMax`. */
+  /**
+   * Returns the rows of the next chunk, or `undefined` if it must be called again after `loaded`.
+   *
+   * @param bytesMax Overrides `chunkBytesMax`.
+   */
   next(bytesMax: number = this.options.chunkBytesMax): readonly ColumnRows[] | undefined {
-    for (let at = this.#columns[0]; at !== undefined; at = this.#columns[0]) {
-      const { column, rows } = at;
+    for (let current = this.#columns[0]; current !== undefined; current = this.#columns[0]) {
+      const { column, rows } = current;
       if (this.#sections.at(-1)?.column !== column) this.#sections.push({ column, keys: [], values: [] });
       if (this.#pending === undefined && rows.load?.(this.dependencies.loaded) === true) return undefined;
       const row = this.#pending ?? rows.next();
@@ -97,7 +102,7 @@ export class ChunkRows implements Disposable {
   }
 }
 
-function rowsInMemory({ keys, values }: ColumnRows): Rows {
-  const rows = keys.map((key, at) => ({ key, value: values[at]! })).values();
+function rowsInMemory({ keys, values }: ColumnRows): RowIterator {
+  const rows = keys.map((key, index) => ({ key, value: values[index]! })).values();
   return { next: () => rows.next().value, [Symbol.dispose]: () => undefined };
 }

@@ -36,9 +36,9 @@ export function snapshotServer(
     const to = senderOf(subject) as MemberId | undefined;
     const request = tryDecode(decodeSnapshotChunkRequest, payload);
     if (to === undefined || request?.clusterId !== clusterId) return;
-    const { clusterId: _, ...wanted } = request;
-    const id = server.admit(reply, readingTime(clock));
-    if (id !== undefined) applier.tell({ kind: "snapshot-read", id, to, ...wanted });
+    const { clusterId: _, ...chunkRequest } = request;
+    const id = server.admit(reply, startReadTimer(clock));
+    if (id !== undefined) applier.tell({ kind: "snapshot-read", id, to, ...chunkRequest });
   });
   return server;
 }
@@ -53,14 +53,14 @@ export function backupServer(
     const request = tryDecode(decodeBackupRequest, payload);
     if (request === undefined) return;
     if (request.kind === "close") return applier.tell({ ...request, kind: "backup-close" });
-    const id = server.admit(reply, readingTime(clock));
+    const id = server.admit(reply, startReadTimer(clock));
     if (id !== undefined) applier.tell({ ...request, kind: "backup-read", id });
   });
   return server;
 }
 
-/** Returns a function for the headers that tell the time from now on. */
-function readingTime(clock: Clock): () => Headers {
+/** Returns a function that creates the headers with the time that has passed since this call. */
+function startReadTimer(clock: Clock): () => Headers {
   const beganAt = clock.now();
   return () => readingHeaders(clock.now() - beganAt);
 }

@@ -14,25 +14,25 @@ export interface ChunkOptions {
   readonly transferBytes?: number;
 }
 
-interface Held {
+interface OpenView {
   readonly transfer: number;
   readonly view: SnapshotView;
   timer: Timer;
 }
 
-/** Each view keeps old data on disk, and chunks in memory. */
+/** The most views that may be open at once. Each keeps old data on disk, and chunks in memory. */
 const VIEWS_MAX = 2;
-/** A view that is not read for this many milliseconds is given up. Receivers give up sooner. */
-const IDLE_MS = 30_000;
+/** A view that is not read for this long is closed. Receivers give up sooner. */
+const IDLE_TIMEOUT_MS = 30_000;
 
 /**
  * The views of the state that are being read, one for each reader. A further reader must wait until one has ended. Closing another view
  * instead would make a backup fail, and could keep many members from ever finishing their snapshots.
  */
 export class OpenSnapshotViews<Reader> {
-  readonly #held = new Map<Reader, Held>();
+  readonly #views = new Map<Reader, OpenView>();
 
-  /** @param gaveUp Called when a view ends that its reader has not closed. */
+  /** @param onAborted Called when a view ends that its reader has not closed. */
   constructor(
     private readonly options: ChunkOptions & { readonly purpose: "snapshot" | "backup" },
     private readonly dependencies: {
@@ -40,25 +40,25 @@ export class OpenSnapshotViews<Reader> {
       readonly reports: ActorRef<AnswerFailedReport>;
       readonly clock: Clock;
       readonly background?: BackgroundPace;
-      /** See {@link SnapshotView}. */
+      /** Returns a view's current share of the memory for chunks. See {@link SnapshotView}. */
       readonly chunkBytes?: () => number;
     },
     private readonly gaveUp?: (reader: Reader, transfer: number) => void,
   ) {}
 
   get size(): number {
-    return this.#held.size;
+    return this.#views.size;
   }
 
   /**
-   * Opens a view in place of the reader's last one.
+   * Opens a view, which replaces the reader's last one.
    *
-   * @param rows Says which rows it shows. May read the state.
+   * @param rows Returns which rows the view shows. It may read the state.
    * @returns False if there are too many views, or the state can't be read.
    */
   open(reader: Reader, transfer: number, rows: () => Omit<ChunkRowsOptions, "chunkBytesMax">): boolean {
     this.#drop(reader);
-    if (this.#held.size >= VIEWS_MAX) return false;
+    if (this.#views.size >= VIEWS_MAX) return false;
     const { state, reports, background, chunkBytes } = this.dependencies;
     const { purpose } = this.options;
     const failed = (error: unknown): void => {
@@ -70,7 +70,7 @@ export class OpenSnapshotViews<Reader> {
         { ...this.options, ...rows(), transfer },
         { store: state.store, position: state.stateMachine.position, failed, background, chunkBytes },
       );
-      this.#held.set(reader, { transfer, view, timer: this.#idleTimer(reader) });
+      this.#views.set(reader, { transfer, view, timer: this.#idleTimer(reader) });
       return true;
     } catch (error) {
       answerFailed(reports, `a ${purpose}`, error);
@@ -80,15 +80,15 @@ export class OpenSnapshotViews<Reader> {
 
   /** Returns the view of this transfer, and keeps it open for longer. `undefined`: there is none. */
   use(reader: Reader, transfer: number): SnapshotView | undefined {
-    const held = this.#held.get(reader);
-    if (held?.transfer !== transfer) return undefined;
-    held.timer.cancel();
-    held.timer = this.#idleTimer(reader);
-    return held.view;
+    const open = this.#views.get(reader);
+    if (open?.transfer !== transfer) return undefined;
+    open.timer.cancel();
+    open.timer = this.#idleTimer(reader);
+    return open.view;
   }
 
   close(reader: Reader, transfer: number): void {
-    if (this.#held.get(reader)?.transfer === transfer) this.#drop(reader);
+    if (this.#views.get(reader)?.transfer === transfer) this.#drop(reader);
   }
 
   giveUp(reader: Reader): void {
@@ -98,19 +98,19 @@ export class OpenSnapshotViews<Reader> {
 
   /** Called before a snapshot replaces the state. */
   giveUpAll(): void {
-    for (const reader of [...this.#held.keys()]) this.giveUp(reader);
+    for (const reader of [...this.#views.keys()]) this.giveUp(reader);
   }
 
   #idleTimer(reader: Reader): Timer {
-    return this.dependencies.clock.setTimer(IDLE_MS, () => this.giveUp(reader));
+    return this.dependencies.clock.setTimer(IDLE_TIMEOUT_MS, () => this.giveUp(reader));
   }
 
   #drop(reader: Reader): number | undefined {
-    const held = this.#held.get(reader);
-    if (held === undefined) return undefined;
-    this.#held.delete(reader);
-    held.timer.cancel();
-    held.view[Symbol.dispose]();
-    return held.transfer;
+    const open = this.#views.get(reader);
+    if (open === undefined) return undefined;
+    this.#views.delete(reader);
+    open.timer.cancel();
+    open.view[Symbol.dispose]();
+    return open.transfer;
   }
 }

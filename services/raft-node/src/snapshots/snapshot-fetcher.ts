@@ -13,19 +13,16 @@ export interface SnapshotFetcherOptions {
   readonly windowChunks: number;
   /** Limits the speed, so that Raft's own messages go first. */
   readonly bytesPerSecondMax: number;
-  /** See {@link ChunkFetcher}. */
+  /** The timeout of one request, and the time after which the fetch is given up. See {@link ChunkFetcher}. */
   readonly answerMs: number;
   readonly giveUpMs: number;
 }
 
-type Fetch = Extract<RaftEffect, { kind: "fetch-snapshot" }>;
+type FetchEffect = Extract<RaftEffect, { kind: "fetch-snapshot" }>;
 
-/**
- * `written` <= `next` <= `asked` <= `written` + window. Chunks before `written` are on disk, those before `next` are
- * with the applier, those before `asked` are requested.
- */
+/** The progress of a fetch. `written` <= `next` <= `requested` <= `written` + window. Chunks before `written` are on disk, those before `next` are with the applier, and those before `requested` are requested. */
 interface Transfer {
-  readonly fetch: Fetch;
+  readonly fetch: FetchEffect;
   readonly chunks: ChunkFetcher;
   readonly startedAt: number;
   written: number;
@@ -42,7 +39,7 @@ interface Transfer {
   timer: Timer | undefined;
 }
 
-const FAILURES = {
+const FAILURE_MESSAGES = {
   gone: "its sender does not hold it any more",
   silent: "no answer",
   malformed: "a malformed chunk",
@@ -67,12 +64,12 @@ export class SnapshotFetcher {
     },
   ) {}
 
-  fetch(fetch: Fetch): void {
+  fetch(fetch: FetchEffect): void {
     this.#stop();
     const { applier, clock, logger } = this.dependencies;
     const { from, transfer, snapshot } = fetch;
     const now = clock.now();
-    const begun: Transfer = {
+    const progress: Transfer = {
       fetch,
       chunks: this.#chunkFetcher(fetch),
       startedAt: now,
@@ -86,10 +83,10 @@ export class SnapshotFetcher {
       chunkBytes: 0,
       timer: undefined,
     };
-    this.#transfer = begun;
+    this.#transfer = progress;
     logger.info("fetching a snapshot", { from: hexId(from), index: snapshot.index, transfer });
     applier.tell({ kind: "snapshot-stage", transfer, snapshot });
-    this.#ask(begun);
+    this.#requestChunks(progress);
   }
 
   discard(transfer: number): void {
@@ -109,7 +106,7 @@ export class SnapshotFetcher {
     switch (report.kind) {
       case "snapshot-written":
         transfer.written = report.chunks;
-        return this.#ask(transfer);
+        return this.#requestChunks(transfer);
       case "snapshot-rejected":
         return this.#fail(transfer, report.why);
       case "snapshot-staged": {
@@ -124,7 +121,7 @@ export class SnapshotFetcher {
   }
 
   /** Requests as many chunks as the window and the speed allow. */
-  #ask(transfer: Transfer): void {
+  #requestChunks(transfer: Transfer): void {
     const { windowChunks } = this.options;
     const now = this.dependencies.clock.now();
     while (transfer.asked < Math.min(transfer.written + windowChunks, transfer.total)) {
@@ -132,13 +129,13 @@ export class SnapshotFetcher {
       if (waitMs > 0) {
         transfer.timer ??= this.dependencies.clock.setTimer(waitMs, () => {
           transfer.timer = undefined;
-          if (transfer === this.#transfer) this.#ask(transfer);
+          if (transfer === this.#transfer) this.#requestChunks(transfer);
         });
         return;
       }
       const sequence = transfer.asked;
       transfer.asked += 1;
-      // A request counts at once. Otherwise a whole window would be asked for together, and hold up the sender's writes.
+      // A request counts against the rate at once. Otherwise a whole window would be requested together, and delay the sender's writes.
       transfer.pacer.count(0, now); // the time of a stall gives no credit
       transfer.pacer.count(transfer.chunkBytes, now);
       const expectedBytes = transfer.chunkBytes;
@@ -146,7 +143,7 @@ export class SnapshotFetcher {
     }
   }
 
-  #chunkFetcher({ from, transfer }: Fetch): ChunkFetcher {
+  #chunkFetcher({ from, transfer }: FetchEffect): ChunkFetcher {
     const { clusterId, memberId, answerMs, giveUpMs } = this.options;
     return new ChunkFetcher(
       {
@@ -161,7 +158,7 @@ export class SnapshotFetcher {
 
   #fetched(transfer: Transfer, chunk: ChunkOutcome, expectedBytes: number): void {
     if (transfer !== this.#transfer) return;
-    if (typeof chunk === "string") return this.#fail(transfer, FAILURES[chunk]);
+    if (typeof chunk === "string") return this.#fail(transfer, FAILURE_MESSAGES[chunk]);
     const { clock, applier } = this.dependencies;
     const { sequence, encoded: bytes } = chunk;
     transfer.pacer.count(bytes.length - expectedBytes, clock.now());
@@ -179,11 +176,11 @@ export class SnapshotFetcher {
 
   #fail(transfer: Transfer, why: string): void {
     const { applier, raft, logger } = this.dependencies;
-    const { from, transfer: number, snapshot } = transfer.fetch;
+    const { from, transfer: transferId, snapshot } = transfer.fetch;
     this.#stop();
     logger.warn("a snapshot could not be fetched", { from: hexId(from), index: snapshot.index, why });
-    applier.tell({ kind: "snapshot-discard", transfer: number });
-    raft.tell({ kind: "snapshot-failed", transfer: number });
+    applier.tell({ kind: "snapshot-discard", transfer: transferId });
+    raft.tell({ kind: "snapshot-failed", transfer: transferId });
   }
 
   #stop(): void {

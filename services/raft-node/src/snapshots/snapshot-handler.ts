@@ -25,8 +25,8 @@ export class SnapshotHandler {
   readonly #snapshots: OpenSnapshotViews<MemberId>;
   /** By transfer, because a gateway may make several backups at once. */
   readonly #backups: OpenSnapshotViews<number>;
-  /** Incremental backups have places of their own, so that a continuous backup neither waits for full ones nor keeps them out. */
-  readonly #increments: OpenSnapshotViews<number>;
+  /** Incremental backups have their own limit of views, so that a continuous backup neither waits for full ones nor blocks them. */
+  readonly #incrementalBackups: OpenSnapshotViews<number>;
   readonly #staging: SnapshotStaging;
   #installing = false;
 
@@ -40,12 +40,12 @@ export class SnapshotHandler {
       readonly background?: BackgroundPace;
     },
   ) {
-    const ofViews = { ...dependencies, chunkBytes: () => this.#chunkBytes(options) };
-    this.#snapshots = new OpenSnapshotViews({ ...options, purpose: "snapshot" }, ofViews, (to, transfer) =>
+    const viewDependencies = { ...dependencies, chunkBytes: () => this.#chunkBytes(options) };
+    this.#snapshots = new OpenSnapshotViews({ ...options, purpose: "snapshot" }, viewDependencies, (to, transfer) =>
       dependencies.reports.tell({ kind: "snapshot-closed", to, transfer }),
     );
-    this.#backups = new OpenSnapshotViews({ ...options, purpose: "backup" }, ofViews);
-    this.#increments = new OpenSnapshotViews({ ...options, purpose: "backup" }, ofViews);
+    this.#backups = new OpenSnapshotViews({ ...options, purpose: "backup" }, viewDependencies);
+    this.#incrementalBackups = new OpenSnapshotViews({ ...options, purpose: "backup" }, viewDependencies);
     this.#staging = new SnapshotStaging(dependencies);
   }
 
@@ -66,7 +66,7 @@ export class SnapshotHandler {
       case "backup-read":
         return this.#readBackup(message);
       case "backup-close":
-        this.#increments.close(message.transfer, message.transfer);
+        this.#incrementalBackups.close(message.transfer, message.transfer);
         return this.#backups.close(message.transfer, message.transfer);
       case "snapshot-stage":
         return this.#staging.begin(message.transfer, message.snapshot);
@@ -78,7 +78,7 @@ export class SnapshotHandler {
         const { state, reports } = this.dependencies;
         this.#snapshots.giveUpAll();
         this.#backups.giveUpAll();
-        this.#increments.giveUpAll();
+        this.#incrementalBackups.giveUpAll();
         this.#installing = true;
         return state.install(message.index, () => {
           this.#installing = false;
@@ -97,7 +97,7 @@ export class SnapshotHandler {
    * Letting a view wait for the budget would keep a joining member out for as long as a slow backup runs.
    */
   #chunkBytes({ chunkBytesMax, windowChunks, transferBytes = Infinity }: ChunkOptions): number {
-    const views = this.#snapshots.size + this.#backups.size + this.#increments.size;
+    const views = this.#snapshots.size + this.#backups.size + this.#incrementalBackups.size;
     return Math.min(chunkBytesMax, transferBytes / windowChunks / views);
   }
 
@@ -110,33 +110,33 @@ export class SnapshotHandler {
   }
 
   #readSnapshot({ id, to, transfer, sequence, part }: Message<"snapshot-read">): void {
-    const answer = (chunk: Uint8Array | undefined): void =>
+    const respond = (chunk: Uint8Array | undefined): void =>
       this.dependencies.reports.tell({ kind: "snapshot-chunk", id, chunk });
     const view = this.#snapshots.use(to, transfer);
-    if (view === undefined) return answer(encodeSnapshotGone(transfer, sequence));
-    const read = (chunk: Uint8Array | undefined): void => {
-      if (chunk !== undefined || sequence > 0 || (part?.offset ?? 0) > 0) return answer(chunk);
+    if (view === undefined) return respond(encodeSnapshotGone(transfer, sequence));
+    const onChunk = (chunk: Uint8Array | undefined): void => {
+      if (chunk !== undefined || sequence > 0 || (part?.offset ?? 0) > 0) return respond(chunk);
       // The receiver has begun again after a failure. A view can't go back, so Raft must offer a new one.
       this.#snapshots.giveUp(to);
-      answer(encodeSnapshotGone(transfer, sequence));
+      respond(encodeSnapshotGone(transfer, sequence));
     };
-    view.request(sequence, read, part);
+    view.request(sequence, onChunk, part);
   }
 
   #readBackup({ id, transfer, sequence, since, sinceIndex, part }: Message<"backup-read">): void {
     const { state, reports } = this.dependencies;
-    const answer = (chunk = encodeSnapshotGone(transfer, sequence)): void =>
+    const respond = (chunk = encodeSnapshotGone(transfer, sequence)): void =>
       reports.tell({ kind: "backup-chunk", id, chunk });
     const find = (): SnapshotView | undefined =>
-      this.#backups.use(transfer, transfer) ?? this.#increments.use(transfer, transfer);
+      this.#backups.use(transfer, transfer) ?? this.#incrementalBackups.use(transfer, transfer);
     // A request for a later part must not open another view, whose first chunk would have other bytes.
     if (sequence === 0 && (part?.offset ?? 0) === 0 && find() === undefined) {
-      const views = since === 0 ? this.#backups : this.#increments;
+      const views = since === 0 ? this.#backups : this.#incrementalBackups;
       views.open(transfer, transfer, () => backupRows(state, since, sinceIndex));
     }
     const view = find();
-    if (view === undefined) answer();
-    else view.request(sequence, answer, part);
+    if (view === undefined) respond();
+    else view.request(sequence, respond, part);
   }
 }
 

@@ -9,7 +9,7 @@ import type { AnswerFailedReport } from "../messages/applier-messages";
 import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotReport } from "../messages/snapshot-messages";
 
-interface Incoming {
+interface IncomingSnapshot {
   readonly transfer: number;
   readonly snapshot: SnapshotHead;
   /** Chunks that arrived before the staging database was open. The window of the fetcher limits them. */
@@ -23,7 +23,7 @@ interface Incoming {
 
 /** Writes the chunks of a snapshot to a database beside the state. They become the state only after all checks. */
 export class SnapshotStaging {
-  #incoming: Incoming | undefined;
+  #incoming: IncomingSnapshot | undefined;
   #sealed: number | undefined;
 
   constructor(
@@ -34,7 +34,7 @@ export class SnapshotStaging {
   ) {}
 
   begin(transfer: number, snapshot: SnapshotHead): void {
-    const incoming: Incoming = {
+    const incoming: IncomingSnapshot = {
       transfer,
       snapshot,
       waiting: [],
@@ -59,7 +59,7 @@ export class SnapshotStaging {
       incoming.waiting.push(chunk);
       return;
     }
-    const problem = this.#take(incoming, incoming.store, chunk);
+    const problem = this.#writeChunk(incoming, incoming.store, chunk);
     const { reports } = this.dependencies;
     if (problem === undefined) {
       return reports.tell({ kind: "snapshot-written", transfer, chunks: incoming.chunks });
@@ -75,8 +75,12 @@ export class SnapshotStaging {
     this.dependencies.state.storage.discard();
   }
 
-  /** @returns The fault of the chunk, if it has one. */
-  #take(incoming: Incoming, store: KeyValueStore<StateColumn>, bytes: Uint8Array): string | undefined {
+  /**
+   * Checks a chunk and writes its rows.
+   *
+   * @returns What is wrong with the chunk, if anything.
+   */
+  #writeChunk(incoming: IncomingSnapshot, store: KeyValueStore<StateColumn>, bytes: Uint8Array): string | undefined {
     try {
       const chunk = decodeSnapshotChunk(bytes);
       if (chunk === "gone" || chunk.sequence !== incoming.chunks) return "a chunk is out of order";
@@ -96,12 +100,12 @@ export class SnapshotStaging {
     }
   }
 
-  #putRows(incoming: Incoming, batch: KeyValueBatch<StateColumn>, bytes: Uint8Array): string | undefined {
+  #putRows(incoming: IncomingSnapshot, batch: KeyValueBatch<StateColumn>, bytes: Uint8Array): string | undefined {
     for (const { column, keys, values } of decodeSnapshotRows(bytes)) {
       if (!isStateColumn(column)) return `column "${column}" is unknown: the sender may run a newer build`;
-      for (let at = 0; at < keys.length; at += 1) {
-        batch.put(column, keys[at]!, values[at]!);
-        incoming.bytes += keys[at]!.length + values[at]!.length;
+      for (let index = 0; index < keys.length; index += 1) {
+        batch.put(column, keys[index]!, values[index]!);
+        incoming.bytes += keys[index]!.length + values[index]!.length;
       }
       incoming.rows += keys.length;
     }
@@ -109,7 +113,7 @@ export class SnapshotStaging {
   }
 
   #finish(
-    incoming: Incoming,
+    incoming: IncomingSnapshot,
     store: KeyValueStore<StateColumn>,
     summary: SnapshotSummary,
   ): string | undefined {
@@ -132,11 +136,11 @@ export class SnapshotStaging {
   }
 }
 
-function isSameConfiguration(one: Configuration, other: Configuration): boolean {
-  if (one.incomingObject !== other.incomingObject || one.outgoingObject !== other.outgoingObject)
+function isSameConfiguration(a: Configuration, b: Configuration): boolean {
+  if (a.incomingObject !== b.incomingObject || a.outgoingObject !== b.outgoingObject)
     return false;
   return (["incoming", "outgoing", "learners"] as const).every(
     (list) =>
-      one[list].length === other[list].length && one[list].every((member, at) => member === other[list][at]),
+      a[list].length === b[list].length && a[list].every((member, index) => member === b[list][index]),
   );
 }

@@ -19,7 +19,7 @@ export interface SnapshotViewOptions extends ChunkRowsOptions {
   readonly windowChunks: number;
 }
 
-interface Request {
+interface ChunkRequest {
   readonly sequence: number;
   readonly part: PartRange | undefined;
   readonly answer: (chunk: Uint8Array | undefined) => void;
@@ -34,11 +34,11 @@ export class SnapshotView implements Disposable {
   readonly #source: ChunkRows;
   /** The last chunk of `#window` has the sequence `#produced - 1`. */
   readonly #window: Uint8Array[] = [];
-  /** The first one waits for the disk, or for the end of a rest. */
-  readonly #requests: Request[] = [];
+  /** The waiting requests. The first one waits for the disk, or for the end of a pause. */
+  readonly #requests: ChunkRequest[] = [];
   #produced = 0;
   #chain = EMPTY_BYTES;
-  #rest: Timer | undefined;
+  #pauseTimer: Timer | undefined;
 
   constructor(
     private readonly options: SnapshotViewOptions,
@@ -48,35 +48,35 @@ export class SnapshotView implements Disposable {
       readonly background?: BackgroundPace | undefined;
       /** This view's present share of the memory for chunks. Default: `chunkBytesMax`. */
       readonly chunkBytes?: (() => number) | undefined;
-      /** The state can't be read. The owner must dispose of the view. */
+      /** Called when the state can't be read. The owner must dispose of the view. */
       readonly failed: (error: unknown) => void;
     },
   ) {
     this.position = dependencies.position;
     this.#source = new ChunkRows(options, {
       store: dependencies.store,
-      loaded: () => this.#answerRequests(),
+      loaded: () => this.#serveRequests(),
     });
   }
 
   /**
-   * Calls `answer` once with an encoded SnapshotChunk, which says "gone" if the view has ended meanwhile. There is no
+   * Calls `respond` once with an encoded SnapshotChunk, which says "gone" if the view has ended meanwhile. There is no
    * chunk if it is no longer kept, too far ahead, or after the end.
    *
    * @param part Default: the whole chunk.
    */
-  request(sequence: number, answer: Request["answer"], part?: PartRange): void {
-    if (this.#requests.push({ sequence, answer, part }) === 1) this.#answerRequests();
+  request(sequence: number, respond: ChunkRequest["answer"], part?: PartRange): void {
+    if (this.#requests.push({ sequence, answer: respond, part }) === 1) this.#serveRequests();
   }
 
   [Symbol.dispose](): void {
-    this.#rest?.cancel();
+    this.#pauseTimer?.cancel();
     this.#source[Symbol.dispose]();
-    for (const { sequence, answer } of this.#requests.splice(0))
-      answer(encodeSnapshotGone(this.options.transfer, sequence));
+    for (const { sequence, answer: respond } of this.#requests.splice(0))
+      respond(encodeSnapshotGone(this.options.transfer, sequence));
   }
 
-  #answerRequests(): void {
+  #serveRequests(): void {
     for (let first = this.#requests[0]; first !== undefined; first = this.#requests[0]) {
       try {
         if (!this.#produceUpTo(first.sequence)) return;
@@ -91,14 +91,18 @@ export class SnapshotView implements Disposable {
     }
   }
 
-  /** @returns False while rows are being loaded, and during a rest. */
+  /**
+   * Produces the chunks up to `sequence`.
+   *
+   * @returns False while rows are being loaded, and during a pause.
+   */
   #produceUpTo(sequence: number): boolean {
     // Requests may arrive out of order, but never by more than a window.
     if (sequence >= this.#produced + this.options.windowChunks) return true;
     while (sequence >= this.#produced && this.#source.total === undefined) {
       // The first chunk has the full size, because a backup looks for the state's revision in it.
       const bytesMax = this.#produced === 0 ? undefined : this.dependencies.chunkBytes?.();
-      const columns = this.#rest === undefined ? this.#source.next(bytesMax) : undefined;
+      const columns = this.#pauseTimer === undefined ? this.#source.next(bytesMax) : undefined;
       if (columns === undefined) return false;
       this.#produce(columns);
     }
@@ -117,10 +121,10 @@ export class SnapshotView implements Disposable {
     if (this.#window.length > windowChunks) this.#window.shift();
     this.#produced += 1;
     const { background } = this.dependencies;
-    const goOn = (): void => {
-      this.#rest = undefined;
-      this.#answerRequests();
+    const resume = (): void => {
+      this.#pauseTimer = undefined;
+      this.#serveRequests();
     };
-    this.#rest = background?.afterRest(goOn, background.takeBulkRestMs());
+    this.#pauseTimer = background?.afterRest(resume, background.takeBulkRestMs());
   }
 }

@@ -18,8 +18,8 @@ export const PERIOD_MS_MIN = 1000;
 export const PERIOD_MS_MAX = 10 * 365 * 24 * HOUR_MS;
 /** How often the mode "revision" checks (etcd: server/etcdserver/api/v3compactor/revision.go). */
 const REVISION_MODE_EVERY_MS = 5 * 60_000;
-/** The mode "space" keeps this much history at least, unless told otherwise. Kubernetes keeps as much. */
-const KEPT_DEFAULT = "5m";
+/** The default retention of the mode "space". Kubernetes keeps as much. */
+const SPACE_RETENTION_DEFAULT = "5m";
 /** Samples per period (etcd: v3compactor/periodic.go). */
 const SAMPLES_PER_PERIOD = 10;
 
@@ -30,7 +30,7 @@ const SAMPLES_PER_PERIOD = 10;
  */
 export function parseAutoCompaction(
   mode: AutoCompactionMode,
-  retention = mode === "space" ? KEPT_DEFAULT : "0",
+  retention = mode === "space" ? SPACE_RETENTION_DEFAULT : "0",
 ): AutoCompaction | "invalid" | undefined {
   const number = /^\d{1,15}$/.test(retention) ? Number(retention) : undefined;
   if (mode === "revision") {
@@ -46,7 +46,7 @@ export function parseAutoCompaction(
 
 /** Decides up to which revision the store is compacted. Has no clock: callers pass the time in milliseconds. */
 export interface CompactionSchedule {
-  /** How often `look` must be called. */
+  /** How often `sample` must be called. */
   readonly everyMs: number;
   /**
    * Records the current revision. Every member does so, so that a new leader knows the past.
@@ -55,16 +55,16 @@ export interface CompactionSchedule {
    */
   look(revision: Revision, now: number): Revision | undefined;
   /**
-   * The store was compacted to `revision`, by this leader or by a client. Until this call `look` returns the same
+   * The store was compacted to `revision`, by this leader or by a client. Until this call `sample` returns the same
    * revision again.
    */
   succeeded(revision: Revision, now: number): void;
 }
 
-export function compactionSchedule(wanted: ScheduledCompaction, startedAt: number): CompactionSchedule {
-  return wanted.mode === "periodic"
-    ? new PeriodicSchedule(wanted.periodMs, startedAt)
-    : new RevisionSchedule(wanted.revisions, wanted.everyMs);
+export function compactionSchedule(setting: ScheduledCompaction, startedAt: number): CompactionSchedule {
+  return setting.mode === "periodic"
+    ? new PeriodicSchedule(setting.periodMs, startedAt)
+    : new RevisionSchedule(setting.revisions, setting.everyMs);
 }
 
 interface Sample {
@@ -92,9 +92,9 @@ class PeriodicSchedule implements CompactionSchedule {
 
   look(revision: Revision, now: number): Revision | undefined {
     this.#samples.push({ at: now, revision });
-    let old = 0;
-    while (old + 1 < this.#samples.length && this.#samples[old + 1]!.at <= now - this.periodMs) old += 1;
-    if (old > 0) this.#samples = this.#samples.slice(old);
+    let expiredCount = 0;
+    while (expiredCount + 1 < this.#samples.length && this.#samples[expiredCount + 1]!.at <= now - this.periodMs) expiredCount += 1;
+    if (expiredCount > 0) this.#samples = this.#samples.slice(expiredCount);
     const [oldest] = this.#samples;
     if (now < this.#nextAt || oldest!.at > now - this.periodMs) return undefined;
     return oldest!.revision > this.#compacted ? oldest!.revision : undefined;

@@ -46,7 +46,11 @@ export class AutoCompactor {
   }
 }
 
-/** @param done Gets `undefined` if the store is compacted. Not called if the outcome is unknown. */
+/**
+ * Proposes a compaction up to `revision`.
+ *
+ * @param done Gets `undefined` if the store is compacted. Not called if the outcome is unknown.
+ */
 export function proposeCompaction(
   raft: ActorRef<RaftMessage>,
   term: Term,
@@ -54,24 +58,24 @@ export function proposeCompaction(
   done: (failure: string | undefined) => void,
 ): void {
   const bytes = etcdserverpb.CompactionRequest.encode({ revision }).finish();
-  raft.tell(ownProposal(term, [{ kind: "compact", bytes }], (answer) => done(failureOf(answer))));
+  raft.tell(ownProposal(term, [{ kind: "compact", bytes }], (answer) => done(decodeFailureReason(answer))));
 }
 
-/** Takes the first sample of the revision. The ticker takes the others once it is started. */
+/** Creates the ticker that drives automatic compaction. It takes the first sample of the revision now, and the others once it is started. */
 export function autoCompactionTicker(
-  wanted: ScheduledCompaction,
+  setting: ScheduledCompaction,
   dependencies: Omit<AutoCompactorDependencies, "schedule"> & { readonly scheduler: Scheduler },
 ): Ticker {
   const { clock, scheduler } = dependencies;
-  const schedule = compactionSchedule(wanted, clock.now());
+  const schedule = compactionSchedule(setting, clock.now());
   const compactor = new AutoCompactor({ ...dependencies, schedule });
   const tick = (): void => compactor.tick();
   tick();
   return new Ticker({ intervalMs: schedule.everyMs }, { clock, scheduler, tick });
 }
 
-/** Returns `undefined` if the store is compacted, by this leader or by a client. */
-function failureOf(bytes: Uint8Array): string | undefined {
+/** Returns why a compaction has failed, or `undefined` if the store is compacted, by this leader or by a client. */
+function decodeFailureReason(bytes: Uint8Array): string | undefined {
   const answer = decodeNodeAnswer(bytes);
   if (answer.kind === "refused") return answer.refusal.reason;
   const [result] = answer.results;

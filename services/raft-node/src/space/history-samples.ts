@@ -1,10 +1,10 @@
 import type { Revision } from "@quorate/mvcc";
 
-/** The store had reached `revision` by the time `at`, in milliseconds. So older history is at least that old. */
+/** A sample of the store's history: it had reached `revision` by the time `at`, in milliseconds. So older history is at least that old. */
 export interface HistorySample {
   readonly at: number;
   readonly revision: Revision;
-  /** All growth of the store up to then. Compactions don't lower it. */
+  /** The total growth of the store up to that time. Compactions don't lower it. */
   readonly writtenBytes: number;
 }
 
@@ -18,76 +18,74 @@ export interface StoreSize {
   readonly revision: Revision;
   readonly compactRevision: Revision;
   readonly storedBytes: number;
-  /** See `StoreCondition`. */
+  /** The revision up to which a compaction would relieve the quotas of prefixes. See `StoreCondition`. */
   readonly reliefRevision?: Revision | undefined;
 }
 
 export interface SpacePolicy {
   readonly quotaBytes: number;
-  /** Younger history is never compacted. */
+  /** The minimum retention: younger history is never compacted. */
   readonly keptMs: number;
 }
 
+/** What a member knows about its store's history, as the input for the estimates below. */
 export interface HistoryFacts {
   /** Oldest first. */
   readonly samples: readonly HistorySample[];
   readonly present: HistorySample;
   readonly storedBytes: number;
-  /** The current keys and values. 0 while they are not counted. */
+  /** The bytes of the current keys and values. 0 while they are not counted. */
   readonly liveBytes: number;
   readonly compactRevision: Revision;
   /** The revision up to which compaction has deleted the rows. */
   readonly freedRevision: Revision;
-  /** See `StoreCondition`. */
+  /** The revision up to which a compaction would relieve the quotas of prefixes. See `StoreCondition`. */
   readonly reliefRevision?: Revision | undefined;
 }
 
-/** Compaction begins at this part of the quota, which is below the warning at four fifths. */
+/** Compaction begins at this fraction of the quota, which is below the warning at four fifths. */
 export const COMPACTED_FROM = 0.75;
-/** A compaction frees this part of the quota more than it must, so that compactions are rare. */
-const STEP = 0.05;
-/**
- * Writes go on while a compaction runs. So the bytes written in the last `ms` are added to the size of the store, which starts the
- * compaction earlier. They count up to the part `partMax` of the quota.
- */
-const LEAD = { ms: 1000, partMax: 0.15 };
+/** A compaction frees this fraction of the quota more than it must, so that compactions are rare. */
+const EXTRA_FREE_FRACTION = 0.05;
+/** Writes go on while a compaction runs. So the bytes written in the last `ms` are added to the size of the store, which starts the compaction earlier. They count up to the fraction `fractionMax` of the quota. */
+const LOOKAHEAD = { ms: 1000, fractionMax: 0.15 };
 const SAMPLES_MAX = 1024;
 
 /** Returns the revision to compact to now, if any: the oldest one that is likely to free enough, also for the quotas of prefixes. */
 export function spaceCompaction(
-  facts: HistoryFacts,
+  history: HistoryFacts,
   { quotaBytes, keptMs }: SpacePolicy,
 ): Revision | undefined {
-  const { samples, present, storedBytes, compactRevision, freedRevision, reliefRevision } = facts;
+  const { samples, present, storedBytes, compactRevision, freedRevision, reliefRevision } = history;
   // The last compaction is still deleting rows. Only when it is done does the size of the store show whether another one is needed.
   if (freedRevision < compactRevision) return undefined;
-  const leadBytes = Math.min(writtenSince(facts, present.at - LEAD.ms), LEAD.partMax * quotaBytes);
-  const excessBytes = storedBytes + leadBytes - COMPACTED_FROM * quotaBytes;
+  const lookaheadBytes = Math.min(writtenSince(history, present.at - LOOKAHEAD.ms), LOOKAHEAD.fractionMax * quotaBytes);
+  const excessBytes = storedBytes + lookaheadBytes - COMPACTED_FROM * quotaBytes;
   if (!(excessBytes > 0) && reliefRevision === undefined) return undefined;
   const oldEnough = samples.findLast(({ at }) => at <= present.at - keptMs);
   if (oldEnough === undefined) return undefined;
-  const wantedBytes = writtenUpTo(facts, compactRevision) + excessBytes + STEP * quotaBytes;
-  const wanted = excessBytes > 0 ? Math.ceil(interpolate(facts, "writtenBytes", wantedBytes, "revision")) : 0;
-  const target = Math.min(Math.max(wanted, reliefRevision ?? 0), oldEnough.revision) as Revision;
+  const targetWrittenBytes = writtenUpTo(history, compactRevision) + excessBytes + EXTRA_FREE_FRACTION * quotaBytes;
+  const neededRevision = excessBytes > 0 ? Math.ceil(interpolate(history, "writtenBytes", targetWrittenBytes, "revision")) : 0;
+  const target = Math.min(Math.max(neededRevision, reliefRevision ?? 0), oldEnough.revision) as Revision;
   return target > Math.max(1, compactRevision) ? target : undefined;
 }
 
 /** Estimates the bytes that a compaction of everything would free. */
-export function historyBytesOf(facts: HistoryFacts): number {
-  const writtenBytes = facts.present.writtenBytes - writtenUpTo(facts, facts.freedRevision);
-  return Math.max(0, Math.min(facts.storedBytes - facts.liveBytes, writtenBytes));
+export function historyBytesOf(history: HistoryFacts): number {
+  const writtenBytes = history.present.writtenBytes - writtenUpTo(history, history.freedRevision);
+  return Math.max(0, Math.min(history.storedBytes - history.liveBytes, writtenBytes));
 }
 
 /** Estimates the bytes that must stay: the current keys, and the history that is too young. */
-export function keptBytesOf(facts: HistoryFacts, { keptMs }: SpacePolicy): number {
-  const youngBytes = writtenSince(facts, facts.present.at - keptMs);
-  return facts.storedBytes - Math.max(0, historyBytesOf(facts) - youngBytes);
+export function keptBytesOf(history: HistoryFacts, { keptMs }: SpacePolicy): number {
+  const youngBytes = writtenSince(history, history.present.at - keptMs);
+  return history.storedBytes - Math.max(0, historyBytesOf(history) - youngBytes);
 }
 
-/** Returns the time at which enough history will be old enough for a compaction to free the part `STEP` of the quota. */
-export function nextRoomAt(facts: HistoryFacts, { quotaBytes, keptMs }: SpacePolicy): number {
-  const wantedBytes = writtenUpTo(facts, facts.freedRevision) + STEP * quotaBytes;
-  return (facts.samples.find(({ writtenBytes }) => writtenBytes >= wantedBytes) ?? facts.present).at + keptMs;
+/** Returns the time at which enough history will be old enough for a compaction to free `EXTRA_FREE_FRACTION` of the quota. */
+export function nextRoomAt(history: HistoryFacts, { quotaBytes, keptMs }: SpacePolicy): number {
+  const targetWrittenBytes = writtenUpTo(history, history.freedRevision) + EXTRA_FREE_FRACTION * quotaBytes;
+  return (history.samples.find(({ writtenBytes }) => writtenBytes >= targetWrittenBytes) ?? history.present).at + keptMs;
 }
 
 /**
@@ -97,10 +95,10 @@ export function nextRoomAt(facts: HistoryFacts, { quotaBytes, keptMs }: SpacePol
  */
 export function firstSamples(size: StoreSize, ages: readonly RevisionAge[], now: number): HistorySample[] {
   const { revision: newest, compactRevision, storedBytes } = size;
-  const known = ages.filter(({ revision }) => revision > compactRevision && revision < newest);
+  const knownAges = ages.filter(({ revision }) => revision > compactRevision && revision < newest);
   // After a crash the state may be behind the ages.
-  known.push({ revision: newest, ageMs: ages.find(({ revision }) => revision >= newest)?.ageMs ?? 0 });
-  const samples = known.map(({ revision, ageMs }) => ({
+  knownAges.push({ revision: newest, ageMs: ages.find(({ revision }) => revision >= newest)?.ageMs ?? 0 });
+  const samples = knownAges.map(({ revision, ageMs }) => ({
     at: now - ageMs,
     revision,
     writtenBytes: (storedBytes * (revision - compactRevision)) / Math.max(1, newest - compactRevision),
@@ -120,15 +118,16 @@ export function withSample(
   freedRevision: Revision,
 ): HistorySample[] {
   const first = samples.findLastIndex(({ revision }) => revision <= freedRevision);
-  const kept = [...samples.slice(Math.max(0, first)), sample];
-  if (kept.length <= SAMPLES_MAX) return kept;
+  const remaining = [...samples.slice(Math.max(0, first)), sample];
+  if (remaining.length <= SAMPLES_MAX) return remaining;
   // Dropping a sample leaves a gap in which the age of revisions is unknown, and that can delay a compaction. Gaps among recent samples
   // matter most, so the length of a gap is divided by its age.
-  const lossAt = (at: number): number =>
-    (kept[at + 1]!.at - kept[at - 1]!.at) / (1 + sample.at - kept[at - 1]!.at);
-  let least = 1;
-  for (let at = 2; at < kept.length - 1; at += 1) if (lossAt(at) < lossAt(least)) least = at;
-  return kept.toSpliced(least, 1);
+  const gapCost = (index: number): number =>
+    (remaining[index + 1]!.at - remaining[index - 1]!.at) / (1 + sample.at - remaining[index - 1]!.at);
+  let cheapest = 1;
+  for (let index = 2; index < remaining.length - 1; index += 1)
+    if (gapCost(index) < gapCost(cheapest)) cheapest = index;
+  return remaining.toSpliced(cheapest, 1);
 }
 
 /** Estimates the bytes written since `time`. If that is before the first sample, only the bytes since that sample count. */
@@ -137,16 +136,17 @@ function writtenSince({ samples, present }: HistoryFacts, time: number): number 
   return present.writtenBytes - before.writtenBytes;
 }
 
-function writtenUpTo(facts: HistoryFacts, revision: Revision): number {
-  return interpolate(facts, "revision", revision, "writtenBytes");
+function writtenUpTo(history: HistoryFacts, revision: Revision): number {
+  return interpolate(history, "revision", revision, "writtenBytes");
 }
 
 type Axis = "revision" | "writtenBytes";
 
 /** Converts a revision to the bytes written up to it, or the reverse. All revisions between two samples are taken to be equally large. */
-function interpolate({ samples, present }: HistoryFacts, given: Axis, value: number, wanted: Axis): number {
-  const next = samples.findIndex((sample) => sample[given] >= value);
-  const [from, to] = next === -1 ? [samples.at(-1), present] : [samples[next - 1], samples[next]!];
-  if (from === undefined || to[given] <= value) return to[wanted];
-  return from[wanted] + ((to[wanted] - from[wanted]) * (value - from[given])) / (to[given] - from[given]);
+function interpolate({ samples, present }: HistoryFacts, inputAxis: Axis, value: number, outputAxis: Axis): number {
+  const next = samples.findIndex((sample) => sample[inputAxis] >= value);
+  const from = next === -1 ? samples.at(-1) : samples[next - 1];
+  const to = next === -1 ? present : samples[next]!;
+  if (from === undefined || to[inputAxis] <= value) return to[outputAxis];
+  return from[outputAxis] + ((to[outputAxis] - from[outputAxis]) * (value - from[inputAxis])) / (to[inputAxis] - from[inputAxis]);
 }

@@ -5,7 +5,7 @@ import { decodeNodeAnswer, decodeRawCommandBatch, encodeCommandBatch, type RawCo
 import type { Requester } from "../messages/raft-messages";
 import { answerWith } from "../messages/node-answers";
 
-/** The data of an entry, and who waits for its response. */
+/** The data of a proposed entry, and the requester that waits for its response. */
 export interface ProposedEntry {
   readonly data: Uint8Array;
   readonly requester: Requester;
@@ -16,7 +16,7 @@ export interface LeaderState {
   readonly term: Term;
   readonly lastIndex: number;
   readonly appliedIndex: number;
-  /** As of `appliedIndex`. */
+  /** The store's size and alarms as of `appliedIndex`. */
   readonly condition: StoreCondition;
 }
 
@@ -40,27 +40,31 @@ export class QuotaMargin {
    */
   constructor(private readonly bytes: { readonly min: number; readonly max: number }) {}
 
-  /** Must see every proposal. @returns The entry to propose, which is `proposed` unless a request may use the margin. */
+  /**
+   * Rewrites a proposal if one of its requests may use the margin. Every proposal must pass through this method.
+   *
+   * @returns The entry to propose, which is `proposed` unless it was rewritten.
+   */
   admit(proposed: ProposedEntry, { term, lastIndex, appliedIndex, condition }: LeaderState): ProposedEntry {
     if (this.#mayChangeAlarms || term !== this.#term) this.#alarmsKnownFrom = lastIndex;
     this.#term = term;
     const { storedBytes } = condition;
-    const isOpen = storedBytes >= this.bytes.min && storedBytes < this.bytes.max;
-    const alarms = isOpen ? condition.alarms.filter(({ type }) => type === "no-space") : [];
+    const isWithinMargin = storedBytes >= this.bytes.min && storedBytes < this.bytes.max;
+    const alarms = isWithinMargin ? condition.alarms.filter(({ type }) => type === "no-space") : [];
     const commands = alarms.length > 0 ? tryDecode(decodeRawCommandBatch, proposed.data) : undefined;
     this.#mayChangeAlarms = commands?.some(({ kind }) => kind === "alarm") ?? true;
     // With outdated alarms, the entry could activate an alarm that an operator has just deactivated.
-    if (this.#mayChangeAlarms || appliedIndex < this.#alarmsKnownFrom || !commands?.some(isMarked))
+    if (this.#mayChangeAlarms || appliedIndex < this.#alarmsKnownFrom || !commands?.some(mayUseMargin))
       return proposed;
     return withoutAlarms(commands, alarms, proposed.requester);
   }
 }
 
-function isMarked({ kind, bytes }: RawCommand): boolean {
+function mayUseMargin({ kind, bytes }: RawCommand): boolean {
   return (kind === "txn" || kind === "lease-grant") && hasMarginMark(bytes);
 }
 
-/** The new entry has no trace contexts, because these name commands by their positions. */
+/** Returns an entry that deactivates the alarms around each request that may use the margin. It has no trace contexts, because these name commands by their positions. */
 function withoutAlarms(
   commands: readonly RawCommand[],
   alarms: readonly Alarm[],
@@ -70,12 +74,12 @@ function withoutAlarms(
     alarms.map((alarm) => ({ kind: "alarm", bytes: encodeAlarmRequest({ action, ...alarm }) }));
   const deactivations = changes("deactivate");
   const activations = changes("activate");
-  const all = commands.flatMap((one) => (isMarked(one) ? [...deactivations, one, ...activations] : [one]));
+  const rewritten = commands.flatMap((command) => (mayUseMargin(command) ? [...deactivations, command, ...activations] : [command]));
   const answer = (bytes: Uint8Array): void => {
-    const whole = decodeNodeAnswer(bytes);
-    if (whole.kind === "refused") return requester.answer(bytes);
-    const results = whole.results.filter((_, at) => all[at]!.kind !== "alarm");
+    const decoded = decodeNodeAnswer(bytes);
+    if (decoded.kind === "refused") return requester.answer(bytes);
+    const results = decoded.results.filter((_, position) => rewritten[position]!.kind !== "alarm");
     requester.answer(answerWith(results));
   };
-  return { data: encodeCommandBatch(all), requester: { ...requester, answer } };
+  return { data: encodeCommandBatch(rewritten), requester: { ...requester, answer } };
 }

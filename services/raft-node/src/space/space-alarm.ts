@@ -7,7 +7,7 @@ import { ownProposal, type LeadershipChange, type RaftMessage } from "../message
 import { costOfBatch, costOfBatchMax } from "./quota-cost";
 import { QuotaMargin, type ProposedEntry } from "./quota-margin";
 
-/** "manual" works like etcd: the alarm stays until an operator deactivates it. */
+/** How an alarm ends. "auto": once its cause is gone. "manual" works like etcd: the alarm stays until an operator deactivates it. */
 export type AlarmClearing = "auto" | "manual";
 
 export interface QuotaOptions {
@@ -25,10 +25,10 @@ interface AlarmProposal {
   readonly action: AlarmRequest["action"];
 }
 
-/** The alarm is cleared below this share of the quota. A share of 1 would raise it again with the next write. */
-const CLEAR_BELOW = 0.9;
+/** The alarm is cleared below this fraction of the quota. With a fraction of 1, the next write would raise it again. */
+const CLEAR_BELOW_FRACTION = 0.9;
 /** The workers of queues may fill the store up to this multiple of the quota. Then they wait for a compaction. */
-const MARGIN_UP_TO = 1.25;
+const MARGIN_FACTOR = 1.25;
 
 /**
  * The space quota, on the leader. It refuses nothing itself, because one proposal holds the requests of many clients.
@@ -45,8 +45,8 @@ export class SpaceAlarm {
   #condition: StoreCondition;
   /** The last proposal of this leadership, until its outcome is known. */
   #proposal: AlarmProposal | undefined;
-  /** The term in which a step of counting is under way. */
-  #countingIn: Term | undefined;
+  /** The term in which a step of counting a prefix quota's keys is in flight. */
+  #countingTerm: Term | undefined;
 
   constructor(
     private readonly options: SpaceAlarmOptions,
@@ -58,13 +58,13 @@ export class SpaceAlarm {
   ) {
     this.#condition = dependencies.condition;
     const { quotaBytes } = options;
-    this.margin = new QuotaMargin({ min: CLEAR_BELOW * quotaBytes, max: MARGIN_UP_TO * quotaBytes });
+    this.margin = new QuotaMargin({ min: CLEAR_BELOW_FRACTION * quotaBytes, max: MARGIN_FACTOR * quotaBytes });
   }
 
   /** Retries a refused proposal. */
   tick(): void {
     this.#countKeys();
-    this.#clearIfRoom();
+    this.#clearIfBelowQuota();
   }
 
   leadershipChanged({ role, term, established }: LeadershipChange): void {
@@ -72,11 +72,11 @@ export class SpaceAlarm {
     this.#leadership = role === "leader" ? { term, established } : undefined;
   }
 
-  /** Applied entries or a compaction have changed the store. */
+  /** Called when applied entries or a compaction have changed the store. */
   conditionChanged(condition: StoreCondition): void {
     this.#condition = condition;
     this.#countKeys();
-    this.#clearIfRoom();
+    this.#clearIfBelowQuota();
   }
 
   /** Returns the alarm entry that must come directly before `data` in the log, if any. */
@@ -86,14 +86,14 @@ export class SpaceAlarm {
       this.#proposal === undefined ? this.#spaceAlarms.length > 0 : this.#proposal.action === "activate";
     if (isActive) return undefined;
     const { memberId } = this.options;
-    return this.#entry("activate", [{ action: "activate", type: "no-space", memberId }]);
+    return this.#createAlarmEntry("activate", [{ action: "activate", type: "no-space", memberId }]);
   }
 
   #reachesQuota(data: Uint8Array): boolean {
-    const room = this.options.quotaBytes - this.#condition.storedBytes;
-    if (costOfBatchMax(data) < room) return false; // far below the quota, so the exact cost does not matter
+    const freeBytes = this.options.quotaBytes - this.#condition.storedBytes;
+    if (costOfBatchMax(data) < freeBytes) return false; // far below the quota, so the exact cost does not matter
     const cost = costOfBatch(data);
-    return cost > 0 && cost >= room;
+    return cost > 0 && cost >= freeBytes;
   }
 
   get #spaceAlarms(): StoreCondition["alarms"] {
@@ -107,10 +107,10 @@ export class SpaceAlarm {
   #countKeys(): void {
     if (this.#condition.isCountingQuotas !== true || this.#leadership?.established !== true) return;
     const { term } = this.#leadership;
-    if (term === this.#countingIn) return;
-    this.#countingIn = term;
+    if (term === this.#countingTerm) return;
+    this.#countingTerm = term;
     const answer = (bytes: Uint8Array): void => {
-      if (this.#countingIn === term) this.#countingIn = undefined;
+      if (this.#countingTerm === term) this.#countingTerm = undefined;
       if (decodeNodeAnswer(bytes).kind !== "refused") this.#countKeys();
     };
     const bytes = encodeQuotaCommand({ action: "count" });
@@ -118,19 +118,19 @@ export class SpaceAlarm {
   }
 
   /** Clears the alarm once there is space again, whichever member raised it. */
-  #clearIfRoom(): void {
+  #clearIfBelowQuota(): void {
     const { quotaBytes, alarmClearing } = this.options;
     if (alarmClearing === "manual" || this.#leadership?.established !== true) return;
-    if (this.#proposal !== undefined || this.#condition.storedBytes >= CLEAR_BELOW * quotaBytes) return;
+    if (this.#proposal !== undefined || this.#condition.storedBytes >= CLEAR_BELOW_FRACTION * quotaBytes) return;
     const alarms = this.#spaceAlarms;
     if (alarms.length === 0) return;
     const requests = alarms.map((alarm): AlarmRequest => ({ action: "deactivate", ...alarm }));
     const { term } = this.#leadership;
-    const entry = this.#entry("deactivate", requests);
+    const entry = this.#createAlarmEntry("deactivate", requests);
     this.dependencies.raft.tell({ kind: "propose", expectedTerm: term, ...entry });
   }
 
-  #entry(action: AlarmRequest["action"], requests: readonly AlarmRequest[]): ProposedEntry {
+  #createAlarmEntry(action: AlarmRequest["action"], requests: readonly AlarmRequest[]): ProposedEntry {
     const proposal: AlarmProposal = { action };
     this.#proposal = proposal;
     const answer = (): void => {

@@ -2,7 +2,7 @@
  * The mode "space" of automatic compaction: it keeps as much history as fits into the quota.
  *
  * etcd's modes keep the history of a fixed time, or a fixed number of revisions. Neither looks at its size. So a burst of writes can fill
- * the store and raise the alarm NOSPACE, while a quiet store drops history for which it has room.
+ * the store and raise the alarm NOSPACE, while a quiet store drops history for which it has space.
  *
  * This mode compacts when the store nears three quarters of its quota, and only as far as needed. It never compacts history that is younger
  * than `keptMs`. For that it must know how old a revision is, and how many bytes a compaction up to it would free. The store knows neither.
@@ -11,7 +11,7 @@
  * had been written since the last compacted revision. The estimate may be wrong, so the next compaction waits until the rows of this one
  * are deleted.
  *
- * Young history alone can still fill the store, and then only refusing writes helps. The leader tells the gateways how much room is left,
+ * Young history alone can still fill the store, and then only refusing writes helps. The leader tells the gateways how much space is left,
  * and each of them refuses the clients that write most (see the gateway's `history-guard.ts`). {@link SpaceCompactor.admit} is the leader's
  * own check behind theirs.
  */
@@ -43,29 +43,27 @@ export interface SpaceCompactorDependencies {
   readonly liveBytes: () => number;
   /** How old some past revisions are, as the member's timeline knows it at the start. */
   readonly historyAges: readonly RevisionAge[];
-  /** Called on every member when the room has changed noticeably. The leader tells the gateways. */
-  readonly roomChanged: (room: () => Room) => void;
+  /** Called on every member when the free space has changed noticeably. The leader passes it on to the gateways. */
+  readonly roomChanged: (freeSpace: () => Room) => void;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 type Proposal = Extract<RaftMessage, { kind: "propose" }>;
 
-/** A sample is taken after this part of the quota was written, or this part of the kept time has passed. */
-const SAMPLE_EVERY = { quotaPart: 1 / 256, keptPart: 1 / 20 };
-/** The gateways are told again when the free space or the history has changed by this part of the free space. */
-const TOLD_PART = 1 / 16;
+/** A sample is taken after `quotaFraction` of the quota was written, or `retentionFraction` of the minimum retention has passed. */
+const SAMPLE_EVERY = { quotaFraction: 1 / 256, retentionFraction: 1 / 20 };
+/** The gateways are notified again when the free space or the history has changed by this fraction of the free space. */
+const NOTIFY_FRACTION = 1 / 16;
 /** A compaction without a response, or one that failed, is proposed again after this time. */
-const REPEAT_MS = 2000;
+const RETRY_MS = 2000;
 /** A physical compaction that makes no progress for this long counts as failed. The next compaction starts it again. */
 const STALLED_MS = 60_000;
 const LOG_EVERY_MS = 10 * 60_000;
-/**
- * The leader lets a proposal into the second half of the reserve (see `reserveBytesOf`) if it takes at most this part of the free space.
- */
-const SMALL_PART = 1 / 64;
-/** A proposal that is smaller than this part of the free space is admitted without a check, and isn't counted in `#pending`. */
-const COUNTED_PART = 1 / 4096;
+/** The leader lets a proposal use the second half of the reserved space (see `reserveBytesOf`) if it takes at most this fraction of the free space. */
+const SMALL_PROPOSAL_FRACTION = 1 / 64;
+/** A proposal that is smaller than this fraction of the free space is admitted without a check, and isn't counted in `#pending`. */
+const NEGLIGIBLE_FRACTION = 1 / 4096;
 
 /** Runs on every member and takes samples. Only on the leader does it propose compactions. */
 export class SpaceCompactor {
@@ -74,9 +72,9 @@ export class SpaceCompactor {
   #writtenBytes: number;
   #freedRevision: Revision;
   #freedAt: number;
-  /** The size of the store at the last call of `look`. */
-  #lookedAtBytes = 0;
-  #told: { readonly room: Omit<Room, "waitMs">; readonly roomAt: number } | undefined;
+  /** The size of the store at the last call of `check`. */
+  #bytesAtLastCheck = 0;
+  #lastNotice: { readonly room: Omit<Room, "waitMs">; readonly roomAt: number } | undefined;
   #proposed = { revision: 0, at: -Infinity };
   readonly #loggedAt = { success: -Infinity, failure: -Infinity };
   /** The cost of the proposals that are not applied yet. */
@@ -102,10 +100,10 @@ export class SpaceCompactor {
 
   /** The bytes that no compaction may free now. */
   get keptBytes(): number {
-    return keptBytesOf(this.#facts(), this.policy);
+    return keptBytesOf(this.#historyState(), this.policy);
   }
 
-  /** Called when the applier reports answers. {@link applied} follows. */
+  /** Called when the applier reports responses. {@link applied} follows. */
   answering(): void {
     this.#answeredBytes ??= 0;
   }
@@ -134,18 +132,18 @@ export class SpaceCompactor {
     if (isDone || this.#hasChanged) this.look();
   }
 
-  /** Must also be called regularly, because history grows old without a change of the store. */
+  /** Takes a sample, notifies the gateways, and compacts, each if it is due. It must also be called regularly, because history grows old without a change of the store. */
   look(): void {
-    this.#lookedAtBytes = this.#size.storedBytes;
+    this.#bytesAtLastCheck = this.#size.storedBytes;
     this.#sample();
-    const facts = this.#facts();
-    this.#tell(facts);
-    const isStalled = facts.present.at - this.#freedAt > STALLED_MS;
+    const history = this.#historyState();
+    this.#notifyGateways(history);
+    const isStalled = history.present.at - this.#freedAt > STALLED_MS;
     const target = spaceCompaction(
-      isStalled ? { ...facts, freedRevision: facts.compactRevision } : facts,
+      isStalled ? { ...history, freedRevision: history.compactRevision } : history,
       this.policy,
     );
-    if (target !== undefined) this.#compact(target, facts.present.at);
+    if (target !== undefined) this.#compact(target, history.present.at);
   }
 
   /**
@@ -158,20 +156,20 @@ export class SpaceCompactor {
     const { data, requester, expectedTerm: term } = proposal;
     const { quotaBytes } = this.policy;
     const freeBytes = this.#freeBytes;
-    if (data.length < COUNTED_PART * freeBytes) return proposal;
+    if (data.length < NEGLIGIBLE_FRACTION * freeBytes) return proposal;
     // A proposal of an earlier term may never be answered.
     if (term > this.#pending.term) this.#pending = { term, bytes: 0 };
     const pending = this.#pending;
-    const comingBytes = pending.bytes + (this.#answeredBytes ?? 0);
-    const leftBytes = freeBytes - comingBytes;
+    const inFlightBytes = pending.bytes + (this.#answeredBytes ?? 0);
+    const leftBytes = freeBytes - inFlightBytes;
     // While the store is half empty, the exact cost doesn't matter.
-    const isFar = leftBytes - costOfBatchMax(data) > quotaBytes / 2;
-    const cost = isFar ? data.length : costOfBatch(data);
+    const isFarFromQuota = leftBytes - costOfBatchMax(data) > quotaBytes / 2;
+    const cost = isFarFromQuota ? data.length : costOfBatch(data);
     if (cost === 0) return proposal;
-    if (!isFar && cost > SMALL_PART * leftBytes) {
-      const historyBytes = historyBytesOf(this.#facts());
+    if (!isFarFromQuota && cost > SMALL_PROPOSAL_FRACTION * leftBytes) {
+      const historyBytes = historyBytesOf(this.#historyState());
       const isShort = leftBytes - cost < reserveBytesOf({ historyBytes, freeBytes }) / 2;
-      if (isShort && isHistoryToBlame(historyBytes + comingBytes, quotaBytes) && !this.#hasAlarm)
+      if (isShort && isHistoryToBlame(historyBytes + inFlightBytes, quotaBytes) && !this.#hasAlarm)
         return undefined;
     }
     pending.bytes += cost;
@@ -193,8 +191,8 @@ export class SpaceCompactor {
   }
 
   get #hasChanged(): boolean {
-    const bytesMin = Math.min(SAMPLE_EVERY.quotaPart * this.policy.quotaBytes, TOLD_PART * this.#freeBytes);
-    return Math.abs(this.#size.storedBytes - this.#lookedAtBytes) > bytesMin;
+    const bytesMin = Math.min(SAMPLE_EVERY.quotaFraction * this.policy.quotaBytes, NOTIFY_FRACTION * this.#freeBytes);
+    return Math.abs(this.#size.storedBytes - this.#bytesAtLastCheck) > bytesMin;
   }
 
   #present(): HistorySample {
@@ -202,7 +200,7 @@ export class SpaceCompactor {
     return { at, revision: this.#size.revision, writtenBytes: this.#writtenBytes };
   }
 
-  #facts(): HistoryFacts {
+  #historyState(): HistoryFacts {
     return {
       ...this.#size,
       samples: this.#samples,
@@ -217,36 +215,36 @@ export class SpaceCompactor {
     const last = this.#samples.at(-1)!;
     const present = this.#present();
     const isDue =
-      present.writtenBytes - last.writtenBytes >= SAMPLE_EVERY.quotaPart * quotaBytes ||
-      present.at - last.at >= SAMPLE_EVERY.keptPart * keptMs;
+      present.writtenBytes - last.writtenBytes >= SAMPLE_EVERY.quotaFraction * quotaBytes ||
+      present.at - last.at >= SAMPLE_EVERY.retentionFraction * keptMs;
     if (isDue && present.revision > last.revision)
       this.#samples = withSample(this.#samples, present, this.#freedRevision);
   }
 
-  #tell(facts: HistoryFacts): void {
-    const now = facts.present.at;
-    const roomAt = Math.max(now, nextRoomAt(facts, this.policy));
+  #notifyGateways(history: HistoryFacts): void {
+    const now = history.present.at;
+    const compactableAt = Math.max(now, nextRoomAt(history, this.policy));
     const freeBytes = this.#freeBytes;
-    const historyBytes = Math.round(historyBytesOf(facts));
-    const told = this.#told;
-    const differs = (bytes: number, toldBytes: number): boolean =>
-      Math.abs(bytes - toldBytes) > TOLD_PART * Math.min(freeBytes, told!.room.freeBytes);
-    const isNew =
-      told === undefined ||
-      differs(freeBytes, told.room.freeBytes) ||
-      differs(historyBytes, told.room.historyBytes) ||
-      (historyBytes > freeBytes && Math.abs(roomAt - Math.max(now, told.roomAt)) > REPEAT_MS);
-    if (!isNew) return;
-    const room = { ...this.policy, revision: facts.present.revision, freeBytes, historyBytes };
-    this.#told = { room, roomAt };
+    const historyBytes = Math.round(historyBytesOf(history));
+    const lastNotice = this.#lastNotice;
+    const differs = (bytes: number, notifiedBytes: number): boolean =>
+      Math.abs(bytes - notifiedBytes) > NOTIFY_FRACTION * Math.min(freeBytes, lastNotice!.room.freeBytes);
+    const hasChanged =
+      lastNotice === undefined ||
+      differs(freeBytes, lastNotice.room.freeBytes) ||
+      differs(historyBytes, lastNotice.room.historyBytes) ||
+      (historyBytes > freeBytes && Math.abs(compactableAt - Math.max(now, lastNotice.roomAt)) > RETRY_MS);
+    if (!hasChanged) return;
+    const room = { ...this.policy, revision: history.present.revision, freeBytes, historyBytes };
+    this.#lastNotice = { room, roomAt: compactableAt };
     const { roomChanged, clock } = this.dependencies;
-    roomChanged(() => ({ ...room, waitMs: Math.max(0, Math.ceil(roomAt - clock.now())) }));
+    roomChanged(() => ({ ...room, waitMs: Math.max(0, Math.ceil(compactableAt - clock.now())) }));
   }
 
   #compact(revision: Revision, now: number): void {
     const { raft, view, logger } = this.dependencies;
     const isRunning = this.#proposed.revision > this.#size.compactRevision;
-    if (isRunning && now - this.#proposed.at < REPEAT_MS) return;
+    if (isRunning && now - this.#proposed.at < RETRY_MS) return;
     const { role, term } = view().raft;
     if (role !== "leader") return;
     this.#proposed = { revision, at: now };

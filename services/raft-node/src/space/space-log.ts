@@ -4,11 +4,11 @@ import { ALARM_NAMES } from "@quorate/protocol";
 import type { Alarm } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
 
-/** A warning is repeated after this time, or when the store passes one of these parts of the quota. */
+/** A warning is repeated after this time, or when the store passes one of the fractions of the quota below. */
 const REPEAT_MS = 3_600_000;
-const PARTS = [0.5, 0.8, 0.9];
+const WARNING_FRACTIONS = [0.5, 0.8, 0.9];
 
-const EFFECTS: Readonly<Record<Alarm["type"], string>> = {
+const ALARM_EXPLANATIONS: Readonly<Record<Alarm["type"], string>> = {
   "no-space": "writes that need space are refused. Delete keys and compact, or raise --quota-backend-bytes",
   corrupt:
     "the data of a member are corrupt. Run `quorate member recover` on its machine, unless it has --auto-heal",
@@ -17,14 +17,18 @@ const EFFECTS: Readonly<Record<Alarm["type"], string>> = {
 /** Logs every change of the alarms, and warns a few times before the store is full. */
 export class SpaceLog {
   #alarms: readonly Alarm[] = [];
-  #warned = { level: 0, at: -Infinity };
+  #lastWarning = { level: 0, at: -Infinity };
 
   constructor(
     private readonly quotaBytes: number,
     private readonly logger: Logger,
   ) {}
 
-  /** @param alarms The active ones. Those that were active before the start count as raised. */
+  /**
+   * Logs the alarms that were raised or cleared since the last call.
+   *
+   * @param alarms The active alarms. Those that were active before the start count as raised.
+   */
   alarms(alarms: readonly Alarm[]): void {
     const before = this.#alarms;
     if (alarms.length === 0 && before.length === 0) return;
@@ -32,20 +36,20 @@ export class SpaceLog {
     for (const { type, memberId } of without(before, alarms))
       this.logger.info(`alarm ${ALARM_NAMES[type]} is cleared`, { alarmOf: hexId(memberId) });
     for (const { type, memberId } of without(alarms, before))
-      this.logger.warn(`alarm ${ALARM_NAMES[type]} is raised: ${EFFECTS[type]}`, {
+      this.logger.warn(`alarm ${ALARM_NAMES[type]} is raised: ${ALARM_EXPLANATIONS[type]}`, {
         alarmOf: hexId(memberId),
       });
   }
 
-  size(usedBytes: number, facts: SpaceFacts, prefix: () => string | undefined, now: number): void {
+  size(usedBytes: number, status: SpaceFacts, prefix: () => string | undefined, now: number): void {
     const { quotaBytes } = this;
-    const level = PARTS.filter((part) => usedBytes > part * quotaBytes).length;
-    if (level <= this.#warned.level && now - this.#warned.at < REPEAT_MS) return;
-    const state = { usedBytes, quotaBytes, ...facts };
+    const level = WARNING_FRACTIONS.filter((fraction) => usedBytes > fraction * quotaBytes).length;
+    if (level <= this.#lastWarning.level && now - this.#lastWarning.at < REPEAT_MS) return;
+    const state = { usedBytes, quotaBytes, ...status };
     if (spaceProblem(state, undefined) === undefined) return;
     const growing = prefix();
     const { text, remedy } = spaceProblem(state, growing)!;
-    this.#warned = { level, at: now };
+    this.#lastWarning = { level, at: now };
     this.logger.warn(`${text}. ${remedy}`, { ...state, prefix: growing });
   }
 }

@@ -11,15 +11,15 @@ import { SpaceLog } from "./space-log";
 import { WrittenPrefix } from "./written-prefix";
 import { refusal } from "../messages/node-answers";
 
-interface Store {
+interface StoreState {
   readonly position: AppliedPosition;
   readonly condition: StoreCondition;
 }
 
-/** A store can fill between two ticks. So it is also looked at after a change by this part of the quota. */
-const LOOK_EVERY_PART = 0.01;
+/** A store can fill between two ticks. So it is also checked after a change by this fraction of the quota. */
+const CHECK_EVERY_FRACTION = 0.01;
 /** Without automatic compaction, the status says for this long after a compaction that clients compact the store. */
-const COMPACTING_MS = 3_600_000;
+const CLIENT_COMPACTION_MS = 3_600_000;
 
 /** Follows the size of the store: warns before it is full, and keeps its history within the quota in the mode "space". */
 export class Space {
@@ -28,7 +28,7 @@ export class Space {
   readonly #prefix: WrittenPrefix;
   readonly #log: SpaceLog;
   #storedBytes: number;
-  #lookedAtBytes = 0;
+  #bytesAtLastCheck = 0;
   #compactedAt: number;
 
   constructor(
@@ -38,14 +38,14 @@ export class Space {
       readonly autoCompaction: AutoCompaction | undefined;
     },
     private readonly dependencies: SpaceCompactorDependencies,
-    private readonly opened: Store,
+    private readonly opened: StoreState,
   ) {
     const { quotaBytes, autoCompaction } = options;
     if (autoCompaction?.mode === "space" && Number.isFinite(quotaBytes))
       this.#compactor = new SpaceCompactor(
         { quotaBytes, keptMs: autoCompaction.keptMs },
         dependencies,
-        sizeOf(opened),
+        toStoreSize(opened),
       );
     this.#forecast = new SpaceForecast(quotaBytes);
     this.#prefix = new WrittenPrefix(quotaBytes);
@@ -55,7 +55,7 @@ export class Space {
   }
 
   get facts(): SpaceFacts {
-    return this.#factsAt(this.#keptBytes, this.dependencies.clock.now());
+    return this.#statusAt(this.#retainedBytes, this.dependencies.clock.now());
   }
 
   /** The prefix that gets most of the written bytes, if there is one. */
@@ -70,22 +70,22 @@ export class Space {
 
   tick(): void {
     this.#compactor?.look();
-    this.#look();
+    this.#check();
   }
 
-  /** Called when the applier reports answers. {@link applied} follows. */
+  /** Called when the applier reports responses. {@link applied} follows. */
   answering(): void {
     this.#compactor?.answering();
   }
 
-  applied(store: Store): void {
-    this.#compactor?.applied(sizeOf(store));
+  applied(store: StoreState): void {
+    this.#compactor?.applied(toStoreSize(store));
     this.#changed(store.condition);
   }
 
   /** Called after a snapshot has replaced the state. */
-  replaced(store: Store): void {
-    this.#compactor?.replaced(sizeOf(store));
+  replaced(store: StoreState): void {
+    this.#compactor?.replaced(toStoreSize(store));
     this.#changed(store.condition);
   }
 
@@ -123,28 +123,28 @@ export class Space {
     };
   }
 
-  /** The bytes that the forecast and the warnings go by. In the mode "space" they exclude the history that may be compacted when needed. */
-  get #keptBytes(): number {
+  /** The bytes on which the forecast and the warnings are based. In the mode "space" they exclude the history that may be compacted when needed. */
+  get #retainedBytes(): number {
     return this.#compactor?.keptBytes ?? this.#storedBytes;
   }
 
   #changed({ storedBytes, alarms }: StoreCondition): void {
     this.#storedBytes = storedBytes;
-    if (Math.abs(storedBytes - this.#lookedAtBytes) > LOOK_EVERY_PART * this.options.quotaBytes) this.#look();
+    if (Math.abs(storedBytes - this.#bytesAtLastCheck) > CHECK_EVERY_FRACTION * this.options.quotaBytes) this.#check();
     this.#log.alarms(alarms);
   }
 
-  #look(): void {
+  #check(): void {
     if (!Number.isFinite(this.options.quotaBytes)) return;
     const now = this.dependencies.clock.now();
-    const bytes = this.#keptBytes;
-    this.#lookedAtBytes = this.#storedBytes;
+    const bytes = this.#retainedBytes;
+    this.#bytesAtLastCheck = this.#storedBytes;
     this.#forecast.note(bytes, now);
-    this.#log.size(this.#storedBytes, this.#factsAt(bytes, now), () => this.#prefix.name, now);
+    this.#log.size(this.#storedBytes, this.#statusAt(bytes, now), () => this.#prefix.name, now);
   }
 
-  #factsAt(keptBytes: number, now: number): SpaceFacts {
-    const byClients = now - this.#compactedAt < COMPACTING_MS ? "clients" : "off";
+  #statusAt(keptBytes: number, now: number): SpaceFacts {
+    const byClients = now - this.#compactedAt < CLIENT_COMPACTION_MS ? "clients" : "off";
     return {
       compaction: this.options.autoCompaction?.mode ?? byClients,
       keptBytes: Math.round(keptBytes),
@@ -153,7 +153,7 @@ export class Space {
   }
 }
 
-function sizeOf({ position, condition }: Store): StoreSize {
+function toStoreSize({ position, condition }: StoreState): StoreSize {
   const { revision, compactRevision } = position;
   return {
     revision,

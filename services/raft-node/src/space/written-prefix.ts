@@ -6,10 +6,10 @@ import type { Entry } from "@quorate/raft";
 import type { Command } from "@quorate/state-machine";
 import { decodeCommandBatch } from "@quorate/wire";
 
-const KEYS_MAX = 64;
+const SAMPLED_KEYS_MAX = 64;
 const KEY_BYTES_MAX = 128;
 /** The bytes of the log between two samples. So the samples cover about a sixteenth of a small quota. */
-const SPACING = { quotaPart: 1 / 1024, bytesMin: 1024, bytesMax: 256 * 1024 };
+const SAMPLE_SPACING = { quotaFraction: 1 / 1024, bytesMin: 1024, bytesMax: 256 * 1024 };
 
 type Put = Extract<RequestOp, { kind: "put" }>["request"];
 
@@ -18,14 +18,15 @@ type Put = Extract<RequestOp, { kind: "put" }>["request"];
  * rewritten again and again fills the store with history, while its prefix keeps its size.
  */
 export class WrittenPrefix {
-  /** Binary strings, oldest first. */
+  /** The sampled keys as binary strings, oldest first. */
   readonly #keys: string[] = [];
   readonly #spacingBytes: number;
-  #untilSample: number;
+  #bytesUntilSample: number;
 
   constructor(quotaBytes: number) {
-    const { quotaPart, bytesMin, bytesMax } = SPACING;
-    this.#untilSample = this.#spacingBytes = Math.min(bytesMax, Math.max(bytesMin, quotaPart * quotaBytes));
+    const { quotaFraction, bytesMin, bytesMax } = SAMPLE_SPACING;
+    this.#spacingBytes = Math.min(bytesMax, Math.max(bytesMin, quotaFraction * quotaBytes));
+    this.#bytesUntilSample = this.#spacingBytes;
   }
 
   /** The longest prefix or key that has more than half of the samples, if any. */
@@ -45,26 +46,26 @@ export class WrittenPrefix {
 
   committed(entries: readonly Entry[]): void {
     for (const { type, data } of entries) {
-      if (this.#untilSample < data.length && type === "command") this.#sample(data);
-      else this.#untilSample -= data.length;
+      if (this.#bytesUntilSample < data.length && type === "command") this.#sample(data);
+      else this.#bytesUntilSample -= data.length;
     }
   }
 
   #sample(data: Uint8Array): void {
-    for (const { key, value } of (tryDecode(decodeCommandBatch, data) ?? []).flatMap(putsOf)) {
-      this.#untilSample -= key.length + value.length;
-      for (; this.#untilSample < 0; this.#untilSample += this.#spacingBytes)
+    for (const { key, value } of (tryDecode(decodeCommandBatch, data) ?? []).flatMap(findPuts)) {
+      this.#bytesUntilSample -= key.length + value.length;
+      for (; this.#bytesUntilSample < 0; this.#bytesUntilSample += this.#spacingBytes)
         this.#keys.push(binaryString(key.subarray(0, KEY_BYTES_MAX)));
     }
-    this.#keys.splice(0, this.#keys.length - KEYS_MAX);
+    this.#keys.splice(0, this.#keys.length - SAMPLED_KEYS_MAX);
     // Otherwise every entry without puts would be decoded from now on.
-    if (this.#untilSample < data.length) this.#untilSample += this.#spacingBytes;
+    if (this.#bytesUntilSample < data.length) this.#bytesUntilSample += this.#spacingBytes;
   }
 }
 
-function putsOf(command: Command | RequestOp): Put[] {
+function findPuts(command: Command | RequestOp): Put[] {
   if (command.kind === "put") return [command.request];
   return command.kind === "txn"
-    ? [...command.request.success, ...command.request.failure].flatMap(putsOf)
+    ? [...command.request.success, ...command.request.failure].flatMap(findPuts)
     : [];
 }

@@ -24,15 +24,15 @@ export interface BallastDependencies {
 
 /** How often free space is checked, in milliseconds. */
 export const BALLAST_LOOK_MS = 10_000;
-/** The ballast takes at most this share of the free space, so that it does not fill the disk itself. */
-const PART_OF_FREE_MAX = 1 / 4;
-/** Written and synced in steps, so that the syncs of the log wait for one step at most. */
+/** The ballast takes at most this fraction of the free space, so that it does not fill the disk itself. */
+const FREE_FRACTION_MAX = 1 / 4;
+/** The file is written and synced in steps of this size, so that the syncs of the log wait for one step at most. */
 const STEP_BYTES = 1024 * 1024;
 const STEP_PAUSE_MS = 20;
 
 /**
  * Reserves space for a full disk: a file of random bytes beside the databases. A member ends when its disk is full. It
- * needs free space to open its databases again, because RocksDB writes new files during recovery. `giveUpBallast` frees
+ * needs free space to open its databases again, because RocksDB writes new files during recovery. `deleteBallast` frees
  * the space.
  */
 export class Ballast implements AsyncDisposable {
@@ -55,14 +55,14 @@ export class Ballast implements AsyncDisposable {
     });
   }
 
-  /** Grows the ballast to its full size, if there is room. Never throws, because a member can run without a ballast. */
+  /** Grows the ballast to its full size, if there is enough free space. Never throws, because a member can run without a ballast. */
   async look(): Promise<void> {
     const { dataDir, ballastBytes } = this.options;
     const { logger } = this.dependencies;
     const path = join(dataDir, BALLAST_FILE);
     try {
       const missing = ballastBytes - ((await stat(path).catch(() => undefined))?.size ?? 0);
-      if (missing <= 0 || (await this.#free()) * PART_OF_FREE_MAX < missing) return;
+      if (missing <= 0 || (await this.#freeBytes()) * FREE_FRACTION_MAX < missing) return;
       if (await this.#grow(path)) logger.info("the ballast file is complete", { bytes: ballastBytes });
     } catch (error) {
       logger.warn("the ballast file could not be written", { error: error as Error });
@@ -82,7 +82,7 @@ export class Ballast implements AsyncDisposable {
     const { ballastBytes } = this.options;
     await using file = await open(path, "a", 0o600);
     for (let { size } = await file.stat(); size < ballastBytes; { size } = await file.stat()) {
-      if (this.#stopped || (await this.#free()) < ballastBytes) return false;
+      if (this.#stopped || (await this.#freeBytes()) < ballastBytes) return false;
       // Random bytes, because a file system can't compress them.
       await file.write(randomFillSync(new Uint8Array(Math.min(STEP_BYTES, ballastBytes - size))));
       await file.datasync();
@@ -91,7 +91,7 @@ export class Ballast implements AsyncDisposable {
     return true;
   }
 
-  #free(): Promise<number> {
+  #freeBytes(): Promise<number> {
     return (this.dependencies.freeBytes ?? freeBytes)(this.options.dataDir);
   }
 }

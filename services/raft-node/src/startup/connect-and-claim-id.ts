@@ -8,15 +8,15 @@ import { connectToBroker, type BrokerConnectionOptions } from "./connect-to-brok
 import { claimMember } from "./member-claim";
 
 /** How long an orderly stop may wait for a new leader, in election timeouts. By then Raft has given the transfer up. */
-const HAND_OVER_TIMEOUTS = 1;
+const TRANSFER_ELECTION_TIMEOUTS = 1;
 
 export interface ConnectDependencies {
   readonly logger: Logger;
   /** Carries some of the messages without the broker. */
   readonly shortWay?: ShortWay | undefined;
-  /** The broker forbids something that the node needs: the process must end. May be called again before the end. */
+  /** Called when the broker forbids something that the node needs: the process must exit. It may be called again before that. */
   readonly denied: (error: BrokerDeniedError) => void;
-  /** `undefined` until the node runs. */
+  /** Returns the node's status, or `undefined` until the node runs. */
   readonly status: () => NodeStatus | undefined;
   /** Transfers the leadership, if this member has it. */
   readonly handOver: () => Promise<void>;
@@ -31,42 +31,41 @@ export interface Connections {
 
 /** How long a transfer of the leadership may take, in milliseconds. */
 export function handOverMs({ electionTimeoutMs }: NodeOptions): number {
-  return HAND_OVER_TIMEOUTS * electionTimeoutMs;
+  return TRANSFER_ELECTION_TIMEOUTS * electionTimeoutMs;
 }
 
 /**
- * Connects to the broker, and claims the member id. `stack` owns the connections.
+ * Connects to the broker, and locks the member id against other processes. `stack` owns the connections.
  *
- * @throws As `connectToBroker` and `claimMember` do.
+ * @throws As `connectToBroker` and `lockMemberId` do.
  */
 export async function connectAndClaimId(
   options: NodeOptions,
   stack: AsyncDisposableStack,
   dependencies: ConnectDependencies,
 ): Promise<Connections> {
-  const { status, handOver } = dependencies;
-  // A follower leaves a broker in lame duck mode at once. A leader waits until the followers have settled, and then transfers the
-  // leadership, so that the new leader can be heard.
-  const leaveInOrder = async (): Promise<void> => {
+  const { status, handOver: transferLeadership } = dependencies;
+  // A follower leaves a broker in lame duck mode at once. A leader waits until the followers have reconnected, and then transfers the leadership, so that the new leader's messages reach them.
+  const leaveGracefully = async (): Promise<void> => {
     if (status()?.leader !== options.memberId) return;
     await pause(options.electionTimeoutMs / 2);
-    await handOver();
+    await transferLeadership();
   };
-  const transport = stack.use(await connect(options, dependencies, { beforeMove: leaveInOrder }));
+  const transport = stack.use(await connect(options, dependencies, { beforeMove: leaveGracefully }));
   const feedTransport = stack.use(await connect(options, dependencies, { purpose: "feed" }));
   const subjects = new Subjects(options.cluster);
-  const claim = await claimMember(options.memberId, { transport, subjects });
-  stack.defer(() => claim.unsubscribe());
+  const lock = await claimMember(options.memberId, { transport, subjects });
+  stack.defer(() => lock.unsubscribe());
   return { transport, feedTransport, subjects };
 }
 
 function connect(
   options: NodeOptions,
-  { logger, denied, shortWay }: ConnectDependencies,
+  { logger, denied, shortWay: directLink }: ConnectDependencies,
   connection: Pick<BrokerConnectionOptions, "purpose" | "beforeMove">,
 ): Promise<Transport> {
   const moveWithinMs = handOverMs(options) + options.electionTimeoutMs;
-  const waiting = { waitMs: options.brokerWaitMs, logger, denied };
+  const retryOptions = { waitMs: options.brokerWaitMs, logger, denied };
   const scope = { clusterIdentity: { clusterId: options.clusterId, mark: options.lineage?.mark } };
-  return connectToBroker(options, { ...connection, ...waiting, moveWithinMs, shortWay, scope });
+  return connectToBroker(options, { ...connection, ...retryOptions, moveWithinMs, shortWay: directLink, scope });
 }

@@ -14,10 +14,14 @@ export interface BrokerConnectionOptions
   readonly shortWay?: ShortWay | undefined;
 }
 
-/** Connects as this member, or as any while it has no id. @throws As {@link connectService} does. */
+/**
+ * Connects to the broker as this member, or without a member id while it has none.
+ *
+ * @throws As {@link connectService} does.
+ */
 export function connectToBroker(
   { memberId, ...options }: GivenNodeOptions & { readonly memberId: bigint | undefined },
-  { waitMs, logger, denied, shortWay, ...connection }: BrokerConnectionOptions,
+  { waitMs, logger, denied, shortWay: directLink, ...connection }: BrokerConnectionOptions,
 ): Promise<Transport> {
   return connectService(
     { ...options, brokerWaitMs: waitMs },
@@ -27,7 +31,7 @@ export function connectToBroker(
       member: memberId === undefined ? undefined : hexId(memberId),
       ...connection,
     },
-    { logger, failed: denied, shortWay },
+    { logger, failed: denied, shortWay: directLink },
   );
 }
 

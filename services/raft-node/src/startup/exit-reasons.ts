@@ -12,10 +12,10 @@ import { DamagedStateError } from "../disk/damage";
 import { ThreadStartError } from "../threads/thread-ref";
 
 /** Errors of the file system that last until an operator corrects the path or its permissions. */
-const UNUSABLE_PATH = ["EACCES", "EPERM", "EROFS", "ENOTDIR", "EISDIR", "ENAMETOOLONG"];
+const UNUSABLE_PATH_CODES = ["EACCES", "EPERM", "EROFS", "ENOTDIR", "EISDIR", "ENAMETOOLONG"];
 
-/** The machine is short of descriptors, memory or threads. RocksDB and the loader of its library say so only in their texts. */
-const SHORTAGE = /ENFILE|ENOMEM|EAGAIN|open files in system|cannot allocate memory|temporarily unavailable/i;
+/** Matches errors that mean a shortage of descriptors, memory or threads. RocksDB and the loader of its library say so only in their messages. */
+const RESOURCE_SHORTAGE = /ENFILE|ENOMEM|EAGAIN|open files in system|cannot allocate memory|temporarily unavailable/i;
 
 /** Returns the exit code of a member that can't start. It tells whether another start makes sense. */
 export function startExitCode(error: Error): number {
@@ -36,9 +36,9 @@ export function startExitCode(error: Error): number {
   if (isTooOld(error)) return EXIT.unsupportedVersion;
   if (hasCode(error, "storage-locked")) return EXIT.alreadyRunning;
   if (isDiskFull(error) || hasCode(error, "storage-write")) return EXIT.storageFailed;
-  if (SHORTAGE.test(error.message)) return EXIT.storageFailed;
+  if (RESOURCE_SHORTAGE.test(error.message)) return EXIT.storageFailed;
   if (error instanceof ThreadStartError || error instanceof StorageError) return EXIT.dataDirectory;
-  if (UNUSABLE_PATH.some((code) => hasCode(error, code))) return EXIT.dataDirectory;
+  if (UNUSABLE_PATH_CODES.some((code) => hasCode(error, code))) return EXIT.dataDirectory;
   return hasCode(error, "invariant") ? EXIT.invariantBroken : EXIT.storageFailed;
 }
 
@@ -55,7 +55,7 @@ function hasCode(error: Error, code: string): boolean {
  * Returns the last log line of a member that can't go on, and its exit code. Errors of other threads arrive as copies
  * without their class.
  */
-export function unexpectedEnd(what: string, error: Error): { readonly text: string; readonly code: number } {
+export function unexpectedEnd(context: string, error: Error): { readonly text: string; readonly code: number } {
   const { name, message } = error;
   if (hasCode(error, "storage-full")) return { text: message, code: EXIT.storageFailed };
   if (isDiskFull(error)) {
@@ -63,5 +63,5 @@ export function unexpectedEnd(what: string, error: Error): { readonly text: stri
     return { text, code: EXIT.storageFailed };
   }
   const isInvariant = name === "InvariantError" || hasCode(error, "invariant");
-  return { text: `${what}: ${message}`, code: isInvariant ? EXIT.invariantBroken : EXIT.storageFailed };
+  return { text: `${context}: ${message}`, code: isInvariant ? EXIT.invariantBroken : EXIT.storageFailed };
 }

@@ -5,7 +5,7 @@ import { answerTo, type Subscription, type Transport } from "@quorate/transport"
 import type { Subjects } from "@quorate/wire";
 
 /** How long another process may take to answer, in milliseconds. */
-const ANSWER_MS = 1000;
+const RESPONSE_TIMEOUT_MS = 1000;
 
 /** Another process runs under this member id. Together they would vote twice. */
 export class MemberClaimedError extends Error {
@@ -21,9 +21,7 @@ export class MemberClaimedError extends Error {
 }
 
 /**
- * Makes sure that a member id has one process. It asks whether another process answers for the id, and answers for it
- * from then on. The lock of the data directory protects only one host. The claim protects the whole cluster, as far as
- * the brokers are connected.
+ * Locks a member id, so that only one process uses it. It asks whether another process answers for the id, and answers for it from then on. The lock of the data directory protects only one host. This lock protects the whole cluster, as far as the brokers are connected.
  *
  * @throws {MemberClaimedError} another process answered.
  */
@@ -33,7 +31,7 @@ export async function claimMember(
 ): Promise<Subscription> {
   const { transport, subjects } = dependencies;
   const subject = subjects.claim(memberId);
-  const holder = await answerTo(transport, subject, new Uint8Array(0), ANSWER_MS);
+  const holder = await answerTo(transport, subject, new Uint8Array(0), RESPONSE_TIMEOUT_MS);
   if (holder !== undefined) throw new MemberClaimedError(memberId, textOf(holder));
   return transport.subscribe(subject, ({ reply }) => {
     if (reply !== undefined) transport.publish(reply, utf8(`process ${process.pid} on ${hostname()}`));

@@ -33,9 +33,9 @@ export interface OpenDataDependencies {
   readonly threadFolder: string;
   readonly logger: Logger;
   readonly report: (report: LogWriterReport | ApplierReport) => void;
-  /** A thread died that the node can't do without: the process must end. */
+  /** Called when a thread has died that the node can't do without: the process must exit. */
   readonly failed: (thread: "log writer" | "applier", error: Error) => void;
-  /** The log was read: the other members can be told of corruption, though the node isn't up yet. */
+  /** Called once the log was read. From then on `announce` can notify the other members of corruption, although the node isn't up yet. */
   readonly logRead: (announce: (why: string) => Promise<void>) => void;
   /** What the threads measure. */
   readonly meters: ThreadMeters;
@@ -45,7 +45,7 @@ export interface OpenDataDependencies {
 export interface OpenData extends ApplierFindings {
   readonly logWriter: ActorRef<LogWriterMessage>;
   readonly applier: ActorRef<ApplierMessage>;
-  /** The signs of life of both threads, by name. */
+  /** The liveness signals of both threads, by name. */
   readonly pulses: Readonly<Record<string, ThreadPulse>>;
   readonly start: LogStart;
   /** The newest entry that the log has lost, or that of a recovery which it lacks. */
@@ -71,33 +71,33 @@ export async function openData(
   const begun = Promise.withResolvers<void>();
   const logWriter = openLog(options, begun, dependencies);
   stack.defer(() => logWriter.close());
-  const found = await logWriter.started();
-  logDamage(found, logger);
+  const logState = await logWriter.started();
+  logDamage(logState, logger);
   const bootNonce = randomInt(2 ** 32);
   const announce = (why: string): Promise<void> =>
-    announceDamage(options, found.start, why, { logger, bootNonce });
+    announceDamage(options, logState.start, why, { logger, bootNonce });
   dependencies.logRead(announce);
 
-  const { thread, applier } = openState(options, found.start, stack, dependencies);
+  const { thread, applier } = openState(options, logState.start, stack, dependencies);
   const state = await thread.started().catch(async (error: unknown) => {
     const { message } = error as Error;
     if (!isDamage(error)) throw error;
     await announce(message);
-    const isAlone = found.start.configuration.incoming.length <= 1;
-    throw new DamagedStateError(message, isAlone && found.start.compacted.index > 0);
+    const isOnlyVoter = logState.start.configuration.incoming.length <= 1;
+    throw new DamagedStateError(message, isOnlyVoter && logState.start.compacted.index > 0);
   });
-  const decision: StartDecision = decideStart(options.dataDir, { ...found, ...state });
-  const { incarnation, hardState, promised } = decision;
-  const awaited =
-    options.lineage && (awaitedRecovery(options.lineage, endOf(found.start).at) as EntryId | undefined);
-  const isAwaitedLater = awaited !== undefined && awaited.term > (promised?.at.term ?? 0);
+  const decision: StartDecision = decideStart(options.dataDir, { ...logState, ...state });
+  const { incarnation, hardState, promised: repairTarget } = decision;
+  const recoveryEntry =
+    options.lineage && (awaitedRecovery(options.lineage, endOf(logState.start).at) as EntryId | undefined);
+  const isRecoveryEntryLater = recoveryEntry !== undefined && recoveryEntry.term > (repairTarget?.at.term ?? 0);
   return {
     ...state,
     logWriter,
     applier,
     pulses: { "log writer": logWriter.pulse, applier: thread.pulse },
-    start: { ...found.start, incarnation, hardState },
-    repairUntil: isAwaitedLater ? awaited : promised?.at,
+    start: { ...logState.start, incarnation, hardState },
+    repairUntil: isRecoveryEntryLater ? recoveryEntry : repairTarget?.at,
     bootNonce,
     begin: () => {
       logWriter.tell({ kind: "begin", ...decision });
@@ -114,7 +114,7 @@ function openLog(
   begun: PromiseWithResolvers<void>,
   { threadFolder, logger, report, failed, meters }: OpenDataDependencies,
 ): LogWriterThread {
-  const create = options.initialClusterState === "existing" ? undefined : foundation(options);
+  const create = options.initialClusterState === "existing" ? undefined : initialLogContents(options);
   return startLogWriter(
     threadFolder,
     options,
@@ -132,7 +132,7 @@ function openLog(
 }
 
 /** Returns the first contents of a new member's log. A member that joins has no initial members, and reads the other members from the log. */
-function foundation({
+function initialLogContents({
   cluster,
   clusterId,
   memberId,
@@ -156,8 +156,8 @@ function foundation({
   };
 }
 
-/** An exit waits this long for the reader. The limit is for a reader that was killed just before, and never ends its read. */
-const EXIT_READ_MS_MAX = 60_000;
+/** How long an exit waits for the reader thread's current read. The limit is for a reader that was killed just before, and never ends its read. */
+const EXIT_WAIT_MS_MAX = 60_000;
 
 /** Opens the applied state. Missing entries come from the log, or from a snapshot if the log does not go back that far. */
 function openState(
@@ -169,9 +169,9 @@ function openState(
   const share = new DatabaseShare();
   // If the process exits without an orderly stop, its threads end one after another. The reader must not use the
   // database after the applier thread has ended, because native code would crash.
-  const unshare = (): void => share.close(EXIT_READ_MS_MAX);
-  process.on("exit", unshare);
-  stack.defer(() => void process.off("exit", unshare));
+  const closeShare = (): void => share.close(EXIT_WAIT_MS_MAX);
+  process.on("exit", closeShare);
+  stack.defer(() => void process.off("exit", closeShare));
   const applier = startApplier(
     threadFolder,
     options,
@@ -192,7 +192,7 @@ function openState(
   return { thread: applier, applier: fallback };
 }
 
-/** Logs corruption that the engine passes over in silence. */
+/** Logs corruption that the engine would skip silently. */
 function logDamage({ damagedWal, anchor }: LogFindings, logger: Logger): void {
   for (const damage of damagedWal) {
     if (damage.kind === "rot")

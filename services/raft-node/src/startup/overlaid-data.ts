@@ -3,18 +3,18 @@ import { LOG_DIRECTORY } from "@quorate/member-folder";
 import { repairOverlaidCopy } from "@quorate/storage-rocksdb";
 import type { Logger } from "@quorate/telemetry";
 
-/** Opening a database repairs it too, but in silence. An operator who has copied a backup back must learn which data the member has. */
+/** Repairs databases over which an earlier copy was copied, and logs the result. Opening a database repairs it too, but silently, and an operator who has copied a backup back must learn which data the member has. */
 export function repairOverlaidData(dataDir: string, logger: Pick<Logger, "warn">): void {
   for (const path of [join(dataDir, LOG_DIRECTORY), join(dataDir, "state")]) {
-    const kept = repairOverlaidCopy(path);
-    if (typeof kept === "object") logger.warn(`this database cannot be used: ${kept.refusal}`, { path });
-    if (kept === "newer")
+    const outcome = repairOverlaidCopy(path);
+    if (typeof outcome === "object") logger.warn(`this database cannot be used: ${outcome.refusal}`, { path });
+    if (outcome === "newer")
       logger.warn(
         "an earlier copy was copied over this database. The newer data are whole, and stay in use. To go back to the copy, empty the whole " +
           "data directory before you put the copy there",
         { path },
       );
-    if (kept === "copy")
+    if (outcome === "copy")
       logger.warn(
         "the write-ahead logs have a gap, as after a power loss, a deleted log, or an earlier copy that was copied over the database. " +
           "The logs after the gap are renamed to after-gap-*. They are not used, and can be deleted",

@@ -15,7 +15,7 @@ export interface ReadinessOptions {
 /** The checks of one member. */
 export interface Readiness {
   readonly broker: HealthCheck;
-  /** The checks of the member itself. The pages of every process that contains it show them. */
+  /** The checks of the member itself. The health endpoints of every process that contains it show them. */
   readonly member: readonly HealthCheck[];
 }
 
@@ -30,7 +30,7 @@ export function nodeReadiness(
     readonly status: () => Pick<NodeStatus, "leader" | "appliedIndex" | "commitIndex">;
     /** Whether it answers clients, which needs a complete log and state. */
     readonly isServing: () => boolean;
-    /** See `NodeWitness`. Default: no. */
+    /** Whether the member waits for the leader to renew the witness. See `NodeWitness`. Default: no. */
     readonly awaitsRenewal?: () => boolean;
     readonly transport: Pick<Transport, "status" | "request">;
     readonly subjects: Pick<Subjects, "node">;
@@ -42,7 +42,7 @@ export function nodeReadiness(
   // small cluster may have fewer entries, and a new member without data would look ready.
   let target: number | undefined;
   let hasCaughtUp = false;
-  const lagFault = (committed: number): string | undefined => {
+  const checkLag = (committed: number): string | undefined => {
     const { appliedIndex } = status();
     target ??= committed;
     hasCaughtUp ||= appliedIndex >= target;
@@ -57,12 +57,12 @@ export function nodeReadiness(
     run: (verdict) => {
       const { leader, commitIndex } = status();
       if (leader === undefined) return verdict("no leader is known");
-      if (leader === memberId) return verdict(lagFault(commitIndex));
-      const ask = subjects.node(leader, "status");
-      transport.request(ask, new Uint8Array(0), { timeoutMs: answerMs }, (result) => {
+      if (leader === memberId) return verdict(checkLag(commitIndex));
+      const subject = subjects.node(leader, "status");
+      transport.request(subject, new Uint8Array(0), { timeoutMs: answerMs }, (result) => {
         const committed =
           result.kind === "answer" ? tryDecode(decodeNodeStatus, result.payload)?.commitIndex : undefined;
-        verdict(committed === undefined ? "the leader does not answer" : lagFault(committed));
+        verdict(committed === undefined ? "the leader does not answer" : checkLag(committed));
       });
     },
   };

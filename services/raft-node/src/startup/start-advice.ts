@@ -11,7 +11,7 @@ import { independentBrokers, type BrokerTlsSettings } from "@quorate/transport-n
 import type { NodeStatus } from "@quorate/wire";
 import type { NodeOptions } from "../options";
 
-const BROKER_ANSWER_MS = 2000;
+const BROKER_TIMEOUT_MS = 2000;
 
 /**
  * Returns warnings for the operator of a member that has just started. Never throws, because no warning may keep a
@@ -25,18 +25,18 @@ export async function startAdvice(
   status: Pick<NodeStatus, "members" | "dbSizeBytes" | "witness">,
 ): Promise<Advice[]> {
   const voters = status.members.filter(hasVote).length;
-  const brokers = await independentBrokers(options.natsUrl, BROKER_ANSWER_MS, options);
+  const brokers = await independentBrokers(options.natsUrl, BROKER_TIMEOUT_MS, options);
   const hasWitness = (options.witness ?? status.witness) !== undefined;
-  const found = [
+  const candidates = [
     voterCountAdvice(voters, hasWitness),
     options.autoHeal === true && !hasWitness ? healingAdvice(voters) : undefined,
     brokers === undefined ? undefined : brokerCountAdvice(voters, brokers),
     ...diskAdvice(options, status.dbSizeBytes),
   ];
-  return found.filter((advice) => advice !== undefined);
+  return candidates.filter((advice) => advice !== undefined);
 }
 
-/** A member that joins knows no voters yet. */
+/** Warns that `--auto-heal` can't work with one or two voters. A member that joins knows no voters yet, and gets no warning. */
 function healingAdvice(voters: number): Advice | undefined {
   if (voters === 0 || voters > 2) return undefined;
   return {

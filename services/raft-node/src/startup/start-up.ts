@@ -19,6 +19,7 @@ import type { AnchorBeginning } from "../messages/log-writer-messages";
 import { type AnchorFindings, endOf } from "../log/log-end";
 import { OnlyCopyError } from "../disk/damage";
 
+/** What a start has read from the log, the anchor and the applied state. */
 export interface StartFindings {
   readonly start: LogStart;
   readonly anchor: AnchorFindings;
@@ -42,29 +43,29 @@ export interface StartDecision {
  *
  * Log entries are compared by term first, because a newer leader may have replaced the end of the log by fewer entries.
  *
- * @param place The data directory, for error texts.
+ * @param dataDir The data directory, for error texts.
  * @throws {StorageIdentityError} The anchor belongs to another member.
  * @throws {StorageCorruptionError} The data can't be trusted, or no other member has the lost entries. The text tells
  *   the operator what to do.
  */
-export function decideStart(place: string, findings: StartFindings): StartDecision {
-  const { start, anchor, position, membership } = findings;
+export function decideStart(dataDir: string, stored: StartFindings): StartDecision {
+  const { start, anchor, position, membership } = stored;
   const { record } = anchor;
-  if (record === undefined && start.anchored) throw anchorMissing(place, anchor.damagedSlots);
-  if (record !== undefined) expectSameMember(place, start, record);
-  if (record !== undefined) expectSameHistory(place, start, record, anchor.inLog);
+  if (record === undefined && start.anchored) throw missingAnchorError(dataDir, anchor.damagedSlots);
+  if (record !== undefined) expectSameMember(dataDir, start, record);
+  if (record !== undefined) expectSameHistory(dataDir, start, record, anchor.inLog);
 
-  const hardState = newerHardState(place, start.hardState, record);
-  const promised = findLostEntry(start, record, position);
+  const hardState = newerHardState(dataDir, start.hardState, record);
+  const repairTarget = findLostEntry(start, record, position);
   const voters = membership.founded ? membership.configuration : start.configuration;
-  if (isAlone(voters, start.identity.memberId)) {
-    if (promised !== undefined) throw lostEntriesError(place, start, promised.at);
-    if (position.index < start.compacted.index) throw lostStateError(place, start, position);
+  if (isOnlyVoter(voters, start.identity.memberId)) {
+    if (repairTarget !== undefined) throw lostEntriesError(dataDir, start, repairTarget.at);
+    if (position.index < start.compacted.index) throw lostStateError(dataDir, start, position);
   }
   return {
     incarnation: Math.max(start.incarnation, (record?.incarnation ?? 0) + 1),
     hardState,
-    promised,
+    promised: repairTarget,
   };
 }
 
@@ -75,20 +76,20 @@ function findLostEntry(
   position: AppliedPosition,
 ): AnchorBeginning["promised"] {
   const { at: last } = endOf(start);
-  const witnesses: NonNullable<AnchorBeginning["promised"]>[] = [];
+  const knownEntries: NonNullable<AnchorBeginning["promised"]>[] = [];
   if (record !== undefined) {
-    witnesses.push({ at: record.last, chain: record.chain });
+    knownEntries.push({ at: record.last, chain: record.chain });
     // The write that stored this term is lost, and so is everything after it. That can only be entries of this term.
     if (record.term > start.hardState.term)
-      witnesses.push({ at: { term: record.term, index: 0 as LogIndex }, chain: undefined });
+      knownEntries.push({ at: { term: record.term, index: 0 as LogIndex }, chain: undefined });
   }
   const applied = { term: position.term, index: position.index } as EntryId;
-  if (lacks(start, applied)) witnesses.push({ at: lostWith(applied, last), chain: undefined });
-  return witnesses
+  if (lacks(start, applied)) knownEntries.push({ at: repairTargetFor(applied, last), chain: undefined });
+  return knownEntries
     .filter(({ at }) => !isAtLeast(last, at))
     .reduce<AnchorBeginning["promised"]>(
-      (furthest, witness) =>
-        furthest === undefined || !isAtLeast(furthest.at, witness.at) ? witness : furthest,
+      (furthest, entry) =>
+        furthest === undefined || !isAtLeast(furthest.at, entry.at) ? entry : furthest,
       undefined,
     );
 }
@@ -107,26 +108,26 @@ function lacks(start: LogStart, { term, index }: EntryId): boolean {
  * replaced them had a later term than all of them, and committed `applied` with an entry of that term. So the log must
  * reach a later term.
  */
-function lostWith(applied: EntryId, last: EntryId): EntryId {
+function repairTargetFor(applied: EntryId, last: EntryId): EntryId {
   return isAtLeast(last, applied) ? ({ term: last.term + 1, index: 0 } as EntryId) : applied;
 }
 
-function newerHardState(place: string, log: HardState, record: AnchorRecord | undefined): HardState {
+function newerHardState(dataDir: string, log: HardState, record: AnchorRecord | undefined): HardState {
   if (record === undefined || record.term < log.term) return log;
   if (record.term > log.term) return { term: record.term, vote: record.vote, commit: log.commit };
   if (record.vote !== undefined && log.vote !== undefined && record.vote !== log.vote) {
-    throw corruption(
-      place,
+    throw corruptionError(
+      dataDir,
       `its log and its anchor hold different votes for term ${log.term}: ${hexId(log.vote)} and ${hexId(record.vote)}`,
     );
   }
   return { ...log, vote: log.vote ?? record.vote };
 }
 
-function expectSameMember(place: string, { identity }: LogStart, record: AnchorRecord): void {
+function expectSameMember(dataDir: string, { identity }: LogStart, record: AnchorRecord): void {
   if (record.clusterId === identity.clusterId && record.memberId === identity.memberId) return;
   throw new StorageIdentityError(
-    `Cannot start from ${place}: its log belongs to member ${hexId(identity.memberId)} of cluster ` +
+    `Cannot start from ${dataDir}: its log belongs to member ${hexId(identity.memberId)} of cluster ` +
       `${hexId(identity.clusterId)}, and its anchor to member ${hexId(record.memberId)} of cluster ${hexId(record.clusterId)}. ` +
       "The directory holds files of two members: restore the files that belong together",
   );
@@ -138,48 +139,48 @@ function expectSameMember(place: string, { identity }: LogStart, record: AnchorR
  * can't be repaired.
  */
 function expectSameHistory(
-  place: string,
+  dataDir: string,
   start: LogStart,
   { last, chain }: AnchorRecord,
   inLog: LogPosition | undefined,
 ): void {
   if (inLog === undefined || chain === undefined) return;
   const isReplaced = inLog.at.term !== last.term && endOf(start).at.term > last.term;
-  const isSetBack = inLog.at.term !== last.term && endOf(start).at.term < last.term;
+  const isRolledBack = inLog.at.term !== last.term && endOf(start).at.term < last.term;
   const isSame = inLog.at.term === last.term && chain === inLog.chain;
-  if (isSame || isReplaced || isSetBack) return;
-  throw corruption(place, `entry ${last.index} of its log differs from the one that the anchor names`);
+  if (isSame || isReplaced || isRolledBack) return;
+  throw corruptionError(dataDir, `entry ${last.index} of its log differs from the one that the anchor names`);
 }
 
-function isAlone({ incoming, outgoing }: Configuration, member: MemberId): boolean {
+function isOnlyVoter({ incoming, outgoing }: Configuration, member: MemberId): boolean {
   return incoming.length > 0 && [...incoming, ...outgoing].every((voter) => voter === member);
 }
 
-function anchorMissing(place: string, damagedSlots: number): StorageCorruptionError {
-  const what = damagedSlots > 0 ? "is corrupt in both of its copies" : "is missing";
-  return corruption(place, `the file "anchor" ${what}, and with it the last term and vote of this member`);
+function missingAnchorError(dataDir: string, damagedSlots: number): StorageCorruptionError {
+  const problem = damagedSlots > 0 ? "is corrupt in both of its copies" : "is missing";
+  return corruptionError(dataDir, `the file "anchor" ${problem}, and with it the last term and vote of this member`);
 }
 
-function lostEntriesError(place: string, start: LogStart, lost: EntryId): StorageCorruptionError {
+function lostEntriesError(dataDir: string, start: LogStart, lost: EntryId): StorageCorruptionError {
   const { at } = endOf(start);
   return new OnlyCopyError(
-    `Cannot start from ${place}: the log lost entries that were acknowledged. It ends at ${at.index} of term ${at.term}, and ` +
+    `Cannot start from ${dataDir}: the log lost entries that were acknowledged. It ends at ${at.index} of term ${at.term}, and ` +
       `once held ${lost.index} of term ${lost.term}. This member is the only one of its cluster, so no other member has these entries. ` +
       "Restore the directory from a copy, or found a new cluster from a backup",
   );
 }
 
-function lostStateError(place: string, start: LogStart, { index }: AppliedPosition): StorageCorruptionError {
+function lostStateError(dataDir: string, start: LogStart, { index }: AppliedPosition): StorageCorruptionError {
   return new OnlyCopyError(
-    `Cannot start from ${place}: the state is lost or corrupt. It goes up to ${index}, and the log begins after ` +
+    `Cannot start from ${dataDir}: the state is lost or corrupt. It goes up to ${index}, and the log begins after ` +
       `${start.compacted.index}. This member is the only one of its cluster, so no other member can send a snapshot. ` +
       "Restore the directory from a copy, or found a new cluster from a backup",
   );
 }
 
-function corruption(place: string, what: string): StorageCorruptionError {
+function corruptionError(dataDir: string, problem: string): StorageCorruptionError {
   return new StorageCorruptionError(
-    `Cannot trust the data in ${place}: ${what}. This member must not vote or answer with them. If the cluster serves without this member, remove it ` +
+    `Cannot trust the data in ${dataDir}: ${problem}. This member must not vote or answer with them. If the cluster serves without this member, remove it ` +
       "and add a new one with another directory, as --auto-heal does by itself. Keep this one until then: it may hold writes that no other member has",
   );
 }

@@ -6,7 +6,7 @@ import type { LogIdentity } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { openAppliedState } from "../disk/open-applied-state";
 
-/** Reads from the databases of a stopped member who it is, and which members it knows. */
+/** Reads a stopped member's identity and its member list from its databases. */
 export async function storedIdentityOf(
   dataDir: string,
 ): Promise<{ readonly identity: LogIdentity } & Pick<Membership, "members" | "configuration">> {

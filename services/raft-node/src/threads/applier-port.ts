@@ -18,7 +18,7 @@ type PackedReport =
   | Exclude<ApplierReport, { kind: "lease-list" }>
   | { readonly kind: "lease-list"; readonly term: Term; readonly packed: PackedLeases };
 
-/** The first number of a record. */
+/** The type tags of the records. The tag is the first number of a record. */
 const APPLY = 0;
 const READ = 1;
 const APPLIED = 2;
@@ -27,9 +27,9 @@ const READ_ANSWER = 4;
 const FEED = 5;
 /** Larger responses and events move to the other thread with their buffers, which costs less than copying them. */
 const COPIED_BYTES_MAX = 16 * 1024;
-const NONE: readonly never[] = [];
+const EMPTY: readonly never[] = [];
 
-const MESSAGES: LaneCodec<ApplierMessage> = {
+const MESSAGE_CODEC: LaneCodec<ApplierMessage> = {
   write(message, record) {
     if (message.kind === "apply") writeApply(message, record);
     else if (message.kind === "read") {
@@ -66,7 +66,7 @@ const MESSAGES: LaneCodec<ApplierMessage> = {
   unpack: (message) => message,
 };
 
-const REPORTS: LaneCodec<ApplierReport> = {
+const REPORT_CODEC: LaneCodec<ApplierReport> = {
   write(report, record) {
     switch (report.kind) {
       case "applied":
@@ -100,7 +100,7 @@ const REPORTS: LaneCodec<ApplierReport> = {
       : packed,
 };
 
-export const APPLIER_CODECS = { messages: MESSAGES, reports: REPORTS };
+export const APPLIER_CODECS = { messages: MESSAGE_CODEC, reports: REPORT_CODEC };
 
 /** The reader gets only reads, and sends only their responses. */
 export const READER_CODECS = APPLIER_CODECS as {
@@ -132,7 +132,7 @@ function readApply(record: RecordReader): ApplyMessage {
   return { kind: "apply", raftTerm, entries: readEntries(record), answered };
 }
 
-/** A report with leases, alarms, members or quotas that are being counted is cloned. */
+/** Writes an "applied" report as a record. Returns false, so that it is cloned instead, if it has leases, alarms, members or quotas that are being counted. */
 function writeApplied(report: Report<"applied">, record: RecordWriter): boolean {
   const { position, condition, effectHashes } = report;
   if (report.leases.length > 0 || condition.alarms.length > 0 || report.membership !== undefined)
@@ -170,18 +170,18 @@ function readApplied(record: RecordReader): ApplierReport {
     databaseBytes: record.number(),
     condition: {
       storedBytes: record.number(),
-      alarms: NONE,
+      alarms: EMPTY,
       isAuthEnabled: record.number() === 1,
       authVersion: record.number(),
-      ...reliefOf(record.number() as Revision),
+      ...optionalRelief(record.number() as Revision),
     },
-    leases: NONE,
+    leases: EMPTY,
     effectHashes,
     isSyncing: record.number() === 1,
   };
 }
 
-function reliefOf(reliefRevision: Revision): { readonly reliefRevision: Revision } | undefined {
+function optionalRelief(reliefRevision: Revision): { readonly reliefRevision: Revision } | undefined {
   return reliefRevision === 0 ? undefined : { reliefRevision };
 }
 
@@ -236,7 +236,7 @@ function writeFeed({ span, batch, withoutPrevious, traces }: Report<"feed">, rec
   return true;
 }
 
-/** Only the feed lies here, so that the events in a fan-out's window keep no responses in memory. */
+/** The memory for feed batches. Nothing else is stored here, so that the events in a fan-out's window keep no responses in memory. */
 const eventMemory = new ByteArena();
 
 function readFeed(record: RecordReader): ApplierReport {
@@ -255,7 +255,7 @@ function readFeed(record: RecordReader): ApplierReport {
   return { kind: "feed", span, batch, withoutPrevious, ...(traces !== undefined && { traces }) };
 }
 
-/** Answers move to the other thread. They have buffers of their own, because a view into a larger buffer would copy all of it. */
+/** Prepares a report for `postMessage`. Responses are transferred to the other thread. They get buffers of their own, because a view into a larger buffer would copy all of it. */
 function packReport(report: ApplierReport): Packed {
   switch (report.kind) {
     case "answers": {

@@ -25,7 +25,7 @@ export interface ApplierThreadData {
   readonly logEnd: LogIndex;
   readonly memory: StateMemory;
   readonly cache: CacheBudget;
-  /** Memory is full if `HeapKeeper.roomBytes` is below this. */
+  /** Memory counts as full if the heap's headroom is below this many bytes. */
   readonly fullRoomBytes: number;
   /** The memory through which the reader thread gets access to the state. */
   readonly share: SharedArrayBuffer;

@@ -2,7 +2,7 @@ import { types } from "node:util";
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { RecordMemory, RecordReader, RecordWriter } from "./records";
 
-/** How messages of one type get to another thread. */
+/** Encodes and decodes the messages of a thread channel. */
 export interface LaneCodec<Message> {
   /** Writes a frequent message as numbers and bytes. @returns False if the message is to be cloned instead. */
   write(message: Message, record: RecordWriter): boolean;
@@ -20,26 +20,23 @@ export interface Packed {
   readonly transfer: readonly ArrayBuffer[];
 }
 
-/** What one thread needs of a lane. */
+/** What one thread needs to use a channel. */
 export interface LaneEnd {
   readonly counters: SharedArrayBuffer;
   readonly records: SharedArrayBuffer;
   readonly port: MessagePort;
 }
 
-/** Room for the records that wait. Further ones go through the port. */
+/** The shared memory for waiting records. Records that don't fit go through the port. */
 const SHARED_BYTES = 64 * 1024;
 
-/** The counters of a lane: messages that were sent and taken, and the positions of the waiting records. */
+/** The indexes of a channel's shared counters: the numbers of messages sent and taken, and the positions of the first waiting record and of their end. */
 const SENT = 0;
 const TAKEN = 1;
 const FIRST = 2;
 const END = 3;
 
-/**
- * Opens a lane: the way for messages from one thread to another, in order. Small frequent messages lie in shared memory,
- * which costs far less than cloning them. All others go through a port, and the counters tell when it is their turn.
- */
+/** Opens a thread channel, which carries messages from one thread to another, in order. Small frequent messages are written to shared memory, which costs far less than cloning them. All others go through a port, and the counters tell where they belong in the order. */
 export function openLane(): { readonly sending: LaneEnd; readonly receiving: LaneEnd } {
   const { port1, port2 } = new MessageChannel();
   const counters = new SharedArrayBuffer(4 * Int32Array.BYTES_PER_ELEMENT);
@@ -67,7 +64,11 @@ export class LaneSender<Message> {
   send(messages: readonly Message[]): void {
     const counters = this.#counters;
     // A receiver that has taken everything doesn't look at the positions. So the memory can be used from its start again.
-    if (Atomics.load(counters, TAKEN) === this.#sent) counters[FIRST] = counters[END] = this.#end = 0;
+    if (Atomics.load(counters, TAKEN) === this.#sent) {
+      this.#end = 0;
+      counters[END] = 0;
+      counters[FIRST] = 0;
+    }
     for (const message of messages) this.#put(message);
     Atomics.store(counters, END, this.#end);
     Atomics.store(counters, SENT, this.#sent);
@@ -80,12 +81,12 @@ export class LaneSender<Message> {
     record.number(this.#sent);
     this.#sent = (this.#sent + 1) | 0;
     const isRecord = this.codec.write(message, record);
-    const moved = record.finish();
+    const overflowBuffer = record.finish();
     if (!isRecord) {
       const { value, transfer } = this.codec.pack(message);
       this.#port.postMessage(value, transfer as ArrayBuffer[]);
-    } else if (moved === undefined) this.#end = record.end;
-    else this.#port.postMessage(moved, [moved]);
+    } else if (overflowBuffer === undefined) this.#end = record.end;
+    else this.#port.postMessage(overflowBuffer, [overflowBuffer]);
   }
 }
 
@@ -99,7 +100,7 @@ export class LaneReceiver<Message> {
   /** The buffers of borrowed records that came through the port. */
   readonly #borrowed: ArrayBuffer[] = [];
 
-  /** @param receive Gets all messages that have arrived. The lane doesn't keep the thread alive. */
+  /** @param receive Gets all messages that have arrived. The channel doesn't keep the thread alive. */
   constructor(
     { counters, records, port }: LaneEnd,
     private readonly codec: LaneCodec<Message>,
@@ -112,7 +113,7 @@ export class LaneReceiver<Message> {
     this.#wait();
   }
 
-  /** Passes on what has arrived, and nothing later. */
+  /** Delivers the messages that have arrived, and no later ones. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -148,7 +149,7 @@ export class LaneReceiver<Message> {
     counters[FIRST] = record.at;
     Atomics.store(counters, TAKEN, sent);
     this.receive(messages);
-    // Memory that is freed at once is used again. The garbage collector would let megabytes of new memory come first.
+    // Free the borrowed buffers now, so that their memory is reused. The garbage collector would first let megabytes of new memory be allocated.
     while (this.#borrowed.length > 0) this.#borrowed.pop()!.transfer(0);
   }
 

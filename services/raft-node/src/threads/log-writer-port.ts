@@ -14,8 +14,8 @@ export interface LogFindings {
   readonly damagedWal: readonly WalDamage[];
 }
 
-/** Writes are records, except the rare one that restarts the log. */
-const MESSAGES: LaneCodec<LogWriterMessage> = {
+/** The codec for messages to the log writer. Writes are records, except the rare one that restarts the log. */
+const MESSAGE_CODEC: LaneCodec<LogWriterMessage> = {
   isBorrowed: true, // a turn of the log writer ends with the sync
   write(message, record) {
     if (message.kind !== "write" || message.write.restart !== undefined) return false;
@@ -47,7 +47,7 @@ const MESSAGES: LaneCodec<LogWriterMessage> = {
 const PERSISTED = 0;
 const FETCHED = 1;
 
-const REPORTS: LaneCodec<LogWriterReport | LogWriterBegun> = {
+const REPORT_CODEC: LaneCodec<LogWriterReport | LogWriterBegun> = {
   write(report, record) {
     if (report.kind === "persisted") {
       record.number(PERSISTED);
@@ -67,7 +67,7 @@ const REPORTS: LaneCodec<LogWriterReport | LogWriterBegun> = {
   unpack: (report) => report,
 };
 
-export const LOG_WRITER_CODECS = { messages: MESSAGES, reports: REPORTS };
+export const LOG_WRITER_CODECS = { messages: MESSAGE_CODEC, reports: REPORT_CODEC };
 
 function readHardState(record: RecordReader): HardState | undefined {
   const term = record.optionalNumber() as Term | undefined;

@@ -32,11 +32,11 @@ export interface LogWriterThreadData {
 }
 
 void runThread(LOG_WRITER_CODECS, async (data: LogWriterThreadData, reports) => {
-  const { directory: member, create, options, expected, meters, memory } = data;
-  const directory = join(member, LOG_DIRECTORY);
+  const { directory: dataDir, create, options, expected, meters, memory } = data;
+  const directory = join(dataDir, LOG_DIRECTORY);
   // eslint-disable-next-line quorate/no-blocking-calls -- runs in the log writer thread, or before the member starts
   const damagedWal = existsSync(directory) ? checkWal(directory) : [];
-  const anchor = SlottedAnchor.open(new AnchorFile(join(member, ANCHOR_FILE)));
+  const anchor = SlottedAnchor.open(new AnchorFile(join(dataDir, ANCHOR_FILE)));
   const storage = await (create === undefined
     ? RocksLogStorage.open({ directory, ...memory }, expected).catch((error: unknown) => {
         // The anchor shows that a member ran here. A young log has all its rows in one file, and is empty without that.
@@ -50,19 +50,19 @@ void runThread(LOG_WRITER_CODECS, async (data: LogWriterThreadData, reports) => 
           return RocksLogStorage.open({ directory, ...memory }, expected);
         throw error;
       }));
-  const keeper = new AnchorKeeper(options, { anchor, storage, clock: systemClock });
-  const found: LogFindings = { start: storage.start, anchor: anchorFindings(anchor, storage), damagedWal };
+  const anchorWriter = new AnchorKeeper(options, { anchor, storage, clock: systemClock });
+  const opened: LogFindings = { start: storage.start, anchor: anchorFindings(anchor, storage), damagedWal };
   return {
     actor: new LogWriterActor(options, {
       storage,
-      anchor: keeper,
+      anchor: anchorWriter,
       reports,
       clock: systemClock,
       meters: new ThreadMeters(meters),
     }),
-    started: { ...found },
+    started: { ...opened },
     close: async () => {
-      keeper[Symbol.dispose]();
+      anchorWriter[Symbol.dispose]();
       await storage[Symbol.asyncDispose]();
     },
   };

@@ -3,7 +3,7 @@ import type { LeaseId, LeaseRecord } from "@quorate/lease";
 import type { RecordReader, RecordWriter } from "./records";
 
 const ENTRY_TYPES: readonly EntryType[] = ["command", "empty", "configuration"];
-/** Term, type, chain hash and length of an entry, and the padding after its data. */
+/** The numbers that each entry takes in a record: its term, type, chain hash and length, and the padding after its data. */
 const ENTRY_NUMBERS = 5;
 
 /** @param entries Consecutive entries. */
@@ -25,9 +25,9 @@ export function readEntries(record: RecordReader): Entry[] {
   const count = record.number();
   const first = record.number();
   const entries: Entry[] = [];
-  for (let at = 0; at < count; at += 1) {
+  for (let offset = 0; offset < count; offset += 1) {
     entries.push({
-      index: (first + at) as LogIndex,
+      index: (first + offset) as LogIndex,
       term: record.number() as Term,
       type: ENTRY_TYPES[record.number()]!,
       chain: record.number(),
@@ -44,23 +44,23 @@ export interface PackedLeases {
   readonly numbers: Float64Array<ArrayBuffer>;
 }
 
-const NUMBERS = 3;
+const NUMBERS_PER_LEASE = 3;
 
 export function packLeases(leases: readonly LeaseRecord[]): PackedLeases {
   const ids = new BigInt64Array(leases.length);
-  const numbers = new Float64Array(leases.length * NUMBERS);
-  for (const [at, { id, ttlSeconds, sequence, remainingSeconds }] of leases.entries()) {
-    ids[at] = id;
-    numbers.set([ttlSeconds, sequence, remainingSeconds], at * NUMBERS);
+  const numbers = new Float64Array(leases.length * NUMBERS_PER_LEASE);
+  for (const [index, { id, ttlSeconds, sequence, remainingSeconds }] of leases.entries()) {
+    ids[index] = id;
+    numbers.set([ttlSeconds, sequence, remainingSeconds], index * NUMBERS_PER_LEASE);
   }
   return { ids, numbers };
 }
 
 export function unpackLeases({ ids, numbers }: PackedLeases): LeaseRecord[] {
-  return Array.from(ids, (id, at) => ({
+  return Array.from(ids, (id, index) => ({
     id: id as LeaseId,
-    ttlSeconds: numbers[at * NUMBERS]!,
-    sequence: numbers[at * NUMBERS + 1]!,
-    remainingSeconds: numbers[at * NUMBERS + 2]!,
+    ttlSeconds: numbers[index * NUMBERS_PER_LEASE]!,
+    sequence: numbers[index * NUMBERS_PER_LEASE + 1]!,
+    remainingSeconds: numbers[index * NUMBERS_PER_LEASE + 2]!,
   }));
 }

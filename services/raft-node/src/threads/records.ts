@@ -19,9 +19,9 @@ export class RecordMemory {
  */
 export class RecordWriter {
   #memory: RecordMemory;
-  /** Positions count numbers, not bytes. */
+  /** The position at which the record starts. Positions count 8-byte numbers, not bytes. */
   #start = 0;
-  #at = 0;
+  #position = 0;
 
   constructor(private readonly shared: RecordMemory) {
     this.#memory = shared;
@@ -29,11 +29,12 @@ export class RecordWriter {
 
   /** The position after the record. */
   get end(): number {
-    return this.#at;
+    return this.#position;
   }
 
-  begin(at: number): void {
-    this.#start = this.#at = at;
+  begin(position: number): void {
+    this.#start = position;
+    this.#position = position;
   }
 
   /** Ends the record. @returns Its own buffer, if it has moved there. */
@@ -44,8 +45,8 @@ export class RecordWriter {
   }
 
   number(value: number): void {
-    if (this.#at === this.#memory.numbers.length) this.#move(1);
-    this.#memory.numbers[this.#at++] = value;
+    if (this.#position === this.#memory.numbers.length) this.#moveToOwnBuffer(1);
+    this.#memory.numbers[this.#position++] = value;
   }
 
   optionalNumber(value: number | undefined): void {
@@ -62,23 +63,23 @@ export class RecordWriter {
   bytes(value: Uint8Array): void {
     this.reserve(1, value.length);
     this.number(value.length);
-    this.#memory.bytes.set(value, this.#at * NUMBER_BYTES);
-    this.#at += Math.ceil(value.length / NUMBER_BYTES);
+    this.#memory.bytes.set(value, this.#position * NUMBER_BYTES);
+    this.#position += Math.ceil(value.length / NUMBER_BYTES);
   }
 
-  /** Makes room for several fields at once, so that a large record moves only once. */
+  /** Reserves space for several fields at once, so that a large record moves only once. */
   reserve(numbers: number, bytes: number): void {
     const needed = numbers + Math.ceil(bytes / NUMBER_BYTES);
-    if (this.#at + needed > this.#memory.numbers.length) this.#move(needed);
+    if (this.#position + needed > this.#memory.numbers.length) this.#moveToOwnBuffer(needed);
   }
 
-  #move(needed: number): void {
-    const written = this.#memory.bytes.subarray(this.#start * NUMBER_BYTES, this.#at * NUMBER_BYTES);
+  #moveToOwnBuffer(needed: number): void {
+    const written = this.#memory.bytes.subarray(this.#start * NUMBER_BYTES, this.#position * NUMBER_BYTES);
     // Unlike a new ArrayBuffer, this memory isn't zeroed first.
     const moved = Buffer.allocUnsafeSlow(2 * written.length + needed * NUMBER_BYTES);
     moved.set(written);
     this.#memory = new RecordMemory(moved.buffer);
-    this.#at -= this.#start;
+    this.#position -= this.#start;
     this.#start = 0;
   }
 }
@@ -93,7 +94,7 @@ export class RecordReader {
     this.#arena = memory.buffer instanceof SharedArrayBuffer ? new ByteArena() : undefined;
   }
 
-  /** V8 keeps a small integer in an object only if it knows that it is one. Other numbers cost an allocation. */
+  /** Reads a number. An integer is returned as a 32-bit integer, because V8 stores a small integer in an object without an allocation only if it knows that it is one. */
   number(): number {
     const value = this.memory.numbers[this.at++];
     invariant(value !== undefined, "a record is read as it was written");

@@ -26,7 +26,7 @@ import { stateMemoryOf } from "../disk/open-applied-state";
 export const SNAPSHOT_WINDOW_CHUNKS = 8;
 /** Bytes of rows in a chunk. The encoded chunk stays below 512 KiB, because the transport splits larger messages. */
 const SNAPSHOT_CHUNK_BYTES = 448 * 1024;
-/** Applied state is synced at least this often. Each sync holds up the applier for as long as the disk takes. */
+/** The applied state is synced at least this often. Each sync blocks the applier for as long as the disk takes. */
 const SYNC_ENTRIES_MAX = 1000;
 const SYNC_BYTES_MAX = 16 * 1024 * 1024;
 /**
@@ -39,7 +39,7 @@ const ANCHOR_LAG = { lagMsMax: 100, lagEntriesMax: 1000 };
  * as one message. Even if its last value has the maximum size, the message stays below the default limit of gRPC
  * clients (4 MiB).
  */
-const SLICE = {
+const SLICE_LIMITS = {
   sliceBytesMax: 2 * 1024 * 1024,
   sliceRowsMax: 10_000,
   // Kubernetes lists 500 objects at a time, of 10 to 20 KB each.
@@ -49,20 +49,20 @@ const SLICE = {
 const READER_MEMORY = { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 };
 
 /**
- * Returns the limits of a thread's heap. A thread that reaches them ends the process, so the old generation gets more than the whole
- * process may take. `keepHeap` keeps it small.
+ * Returns the limits of a thread's heap. A thread that reaches them ends the process, so the old generation gets more than the whole process may take. `keepHeap` keeps it small.
  *
- * @param part Its part of the budget's memory for new objects.
+ * @param youngFraction The thread's fraction of the budget for the young generation.
  */
-function heapOf({ youngBytes, limit }: MemoryBudget, part: number): ResourceLimits {
+function heapLimits({ youngBytes, limit }: MemoryBudget, youngFraction: number): ResourceLimits {
   const MIB = 1024 * 1024;
   // V8 divides the young generation by three.
-  const maxYoungGenerationSizeMb = 3 * Math.ceil((part * youngBytes) / MIB);
+  const maxYoungGenerationSizeMb = 3 * Math.ceil((youngFraction * youngBytes) / MIB);
   return { maxYoungGenerationSizeMb, maxOldGenerationSizeMb: Math.max(4096, (2 * limit.bytes) / MIB) };
 }
 
 export type LogWriterThread = ThreadRef<LogWriterMessage, LogWriterReport | LogWriterBegun, LogFindings>;
 
+/** What the applier reports of the state once it has opened it. */
 export interface ApplierFindings {
   readonly position: AppliedPosition;
   readonly membership: Membership;
@@ -105,7 +105,7 @@ export function startLogWriter(
       name: "log-writer",
       entry: join(folder, "log-writer-thread.js"),
       data,
-      resourceLimits: heapOf(budget, 1 / 4),
+      resourceLimits: heapLimits(budget, 1 / 4),
     },
     {
       codecs: LOG_WRITER_CODECS,
@@ -156,11 +156,11 @@ export function startApplier(
       wholeAnswerBytes: budget.wholeAnswerBytes,
       applyStepBytes: budget.applyStepBytes,
       applyAnswerBytes: budget.applyAnswerBytes,
-      ...SLICE,
-      // A slice is in memory several times on its way, and several are on their way at once.
+      ...SLICE_LIMITS,
+      // A slice is copied several times while it is sent, and several slices are in flight at once.
       largeSliceBytesMax: Math.min(
-        SLICE.largeSliceBytesMax,
-        Math.max(SLICE.sliceBytesMax, budget.largeAnswerBytes / 24),
+        SLICE_LIMITS.largeSliceBytesMax,
+        Math.max(SLICE_LIMITS.sliceBytesMax, budget.largeAnswerBytes / 24),
       ),
       // A fraction of the entries that the log keeps. So the log still holds every entry whose changes are not synced.
       syncEntries: Math.min(SYNC_ENTRIES_MAX, Math.ceil(options.logKeepEntries / 5)),
@@ -172,7 +172,7 @@ export function startApplier(
   };
   const { report, failed, filesChanged } = handlers;
   const applier: ApplierThread = new ThreadRef(
-    { name: "applier", entry: join(folder, "applier-thread.js"), data, resourceLimits: heapOf(budget, 1) },
+    { name: "applier", entry: join(folder, "applier-thread.js"), data, resourceLimits: heapLimits(budget, 1) },
     {
       codecs: APPLIER_CODECS,
       report: (posted) => {
@@ -198,7 +198,7 @@ export function startReader(
   share: DatabaseShare,
   { report, logger }: { readonly report: (report: ReaderReport) => void; readonly logger: Logger },
 ): ThreadRef<ReaderMessage, ReaderReport, unknown> {
-  const data: ReaderThreadData = { share: share.memory, options: { clusterId, memberId, ...SLICE } };
+  const data: ReaderThreadData = { share: share.memory, options: { clusterId, memberId, ...SLICE_LIMITS } };
   const reader = new ThreadRef<ReaderMessage, ReaderReport, unknown>(
     { name: "reader", entry: join(folder, "reader-thread.js"), data, resourceLimits: READER_MEMORY },
     {

@@ -29,13 +29,13 @@ export async function runThread<Data, Message, Report>(
   open: (
     data: Data,
     reports: Reports<Report>,
-    keeper: HeapKeeper | undefined,
+    heapKeeper: HeapKeeper | undefined,
   ) => Promise<ThreadActor<Message>>,
 ): Promise<void> {
-  const { data, lanes, pulse } = workerData as ThreadData<Data>;
+  const { data, lanes: channels, pulse } = workerData as ThreadData<Data>;
   const port = parentPort!;
-  const keeper = keepHeap(threadName as ThreadName);
-  noticeLookups(() => keeper?.look());
+  const heapKeeper = keepHeap(threadName as ThreadName);
+  noticeLookups(() => heapKeeper?.look());
   countEngineCalls(new ThreadPulse(pulse).beat());
   watchDatabaseFiles((text) => port.postMessage({ kind: "files-changed", text }));
   // The owner gets a copy of the error, in which the errors that it wraps have lost their codes.
@@ -44,7 +44,7 @@ export async function runThread<Data, Message, Report>(
   });
   // Only the main thread has a log.
   onTelemetryFailure((part, error) => port.postMessage({ kind: "telemetry-failed", part, error }));
-  const sender = new LaneSender(lanes.reports, codecs.reports);
+  const sender = new LaneSender(channels.reports, codecs.reports);
   let opened: ThreadActor<Message>;
   try {
     opened = await open(
@@ -53,7 +53,7 @@ export async function runThread<Data, Message, Report>(
         tell: (report) => sender.send([report]),
         tellAll: (reports) => sender.send(reports),
       },
-      keeper,
+      heapKeeper,
     );
   } catch (error) {
     const { code = "unknown", message } = asError(error) as { code?: string; message: string };
@@ -62,7 +62,7 @@ export async function runThread<Data, Message, Report>(
     return;
   }
   const { actor } = opened;
-  const receiver = new LaneReceiver(lanes.messages, codecs.messages, (messages) => {
+  const receiver = new LaneReceiver(channels.messages, codecs.messages, (messages) => {
     for (const message of messages) actor.receive(message);
     actor.turnEnded?.();
   });

@@ -17,7 +17,7 @@ export interface ThreadOptions {
 export interface ThreadData<Data> {
   readonly data: Data;
   readonly lanes: { readonly messages: LaneEnd; readonly reports: LaneEnd };
-  /** See {@link ThreadPulse}. */
+  /** The memory for the thread's liveness counters. See {@link ThreadPulse}. */
   readonly pulse: SharedArrayBuffer;
 }
 
@@ -44,15 +44,15 @@ export class ThreadStartError extends Error {
 export interface ThreadHandlers<Message, Report> {
   readonly codecs: { readonly messages: LaneCodec<Message>; readonly reports: LaneCodec<Report> };
   readonly report: (report: Report) => void;
-  /** The thread died. Messages to it may be lost. */
+  /** Called when the thread has died. Messages to it may be lost. */
   readonly failed: (error: Error) => void;
-  /** Another program has changed files of the thread's database. */
+  /** Called when another program has changed files of the thread's database. */
   readonly filesChanged?: (text: string) => void;
-  /** The thread runs no more, for whatever reason. */
+  /** Called when the thread has exited, for whatever reason. */
   readonly ended?: () => void;
 }
 
-/** An actor in a worker thread of its own, with a lane in each direction. */
+/** An actor in a worker thread of its own, with a thread channel in each direction. */
 export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
   readonly pulse = new ThreadPulse();
   readonly #sender: LaneSender<Message>;
@@ -60,20 +60,20 @@ export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
   readonly #started: Promise<Started>;
   readonly #closed: Promise<void>;
   #closing = false;
-  /** The messages of this turn. */
+  /** The messages that are sent at the end of this event loop turn. */
   #waiting: Message[] = [];
 
   constructor(options: ThreadOptions, handlers: ThreadHandlers<Message, Report>) {
     const messages = openLane();
     const reports = openLane();
-    const lanes = { messages: messages.receiving, reports: reports.sending };
+    const channels = { messages: messages.receiving, reports: reports.sending };
     this.#sender = new LaneSender(messages.sending, handlers.codecs.messages);
     const receiver = new LaneReceiver(reports.receiving, handlers.codecs.reports, (arrived) => {
       for (const report of arrived) handlers.report(report);
     });
     this.#worker = new Worker(options.entry, {
-      workerData: { data: options.data, lanes, pulse: this.pulse.memory } satisfies ThreadData<unknown>,
-      transferList: [lanes.messages.port, lanes.reports.port],
+      workerData: { data: options.data, lanes: channels, pulse: this.pulse.memory } satisfies ThreadData<unknown>,
+      transferList: [channels.messages.port, channels.reports.port],
       name: options.name,
       ...(options.resourceLimits === undefined ? {} : { resourceLimits: options.resourceLimits }),
     });

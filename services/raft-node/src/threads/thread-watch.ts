@@ -1,15 +1,15 @@
 import { type Clock, type Timer, everyBeat } from "@quorate/base";
 
-/** The cells of a pulse: ticks of the thread's timer, and its calls of the storage engine. */
+/** The indexes of a thread's liveness counters: the ticks of its timer, and its calls of the storage engine. */
 const TICKS = 0;
 const CALLS = 1;
 const ROUND_MS = 1000;
 /** A member isn't ready after this many rounds without a sign of life from a thread. */
 const STALLED_ROUNDS = 5;
-/** After this many, it should be restarted. One call of the engine may take seconds, such as the write of a large delete. */
+/** After this many rounds the process should be restarted. One call of the engine may take seconds, such as the write of a large delete. */
 const STUCK_ROUNDS = 30;
 
-/** The signs of life of one thread, in memory that it shares with the main thread. */
+/** The liveness counters of one thread, in memory that it shares with the main thread. */
 export class ThreadPulse {
   readonly #cells: Int32Array;
 
@@ -25,37 +25,38 @@ export class ThreadPulse {
     return Atomics.load(this.#cells, CALLS);
   }
 
-  /** Runs in the watched thread. @returns The cell in which to count its calls of the engine. */
+  /**
+   * Starts the ticks. It must run in the watched thread.
+   *
+   * @returns The counter for that thread's calls of the engine.
+   */
   beat(): Int32Array {
     setInterval(() => Atomics.add(this.#cells, TICKS, 1), ROUND_MS).unref();
     return this.#cells.subarray(CALLS);
   }
 }
 
-type Signs = Pick<ThreadPulse, "ticks" | "calls">;
+type LivenessCounters = Pick<ThreadPulse, "ticks" | "calls">;
 
-/**
- * Finds threads that are stuck. A thread lives if its timer fires, or if it calls the engine: so a long job that goes on is no fault.
- * It counts rounds, not time, so a pause of the whole process is one round.
- */
+/** A watchdog that finds stuck threads. A thread is alive if its timer fires, or if it calls the engine, so a long job that makes progress is no fault. It counts rounds, not time, so a pause of the whole process is one round. */
 export class ThreadWatch implements Disposable {
-  readonly #threads: { name: string; pulse: Signs; last: Signs; silentRounds: number; busyRounds: number }[];
+  readonly #threads: { name: string; pulse: LivenessCounters; last: LivenessCounters; silentRounds: number; busyRounds: number }[];
   readonly #timer: Timer;
 
-  constructor(pulses: Readonly<Record<string, Signs>>, clock: Clock) {
-    const unseen = { last: { ticks: 0, calls: 0 }, silentRounds: 0, busyRounds: 0 };
-    this.#threads = Object.entries(pulses).map(([name, pulse]) => ({ name, pulse, ...unseen }));
+  constructor(pulses: Readonly<Record<string, LivenessCounters>>, clock: Clock) {
+    const initial = { last: { ticks: 0, calls: 0 }, silentRounds: 0, busyRounds: 0 };
+    this.#threads = Object.entries(pulses).map(([name, pulse]) => ({ name, pulse, ...initial }));
     this.#timer = everyBeat(clock, ROUND_MS, () => this.#round());
   }
 
   /** Why the member isn't ready, if a thread is the reason. */
   get stalled(): string | undefined {
-    return this.#silentFor(STALLED_ROUNDS);
+    return this.#describeStall(STALLED_ROUNDS);
   }
 
   /** Why the process should be restarted, if it should. */
   get stuck(): string | undefined {
-    return this.#silentFor(STUCK_ROUNDS);
+    return this.#describeStall(STUCK_ROUNDS);
   }
 
   /** True while a thread is in one long job, in which it answers nothing. */
@@ -67,8 +68,8 @@ export class ThreadWatch implements Disposable {
     this.#timer.cancel();
   }
 
-  #silentFor(rounds: number): string | undefined {
-    const thread = this.#threads.find(({ silentRounds }) => silentRounds >= rounds);
+  #describeStall(rounds: number): string | undefined {
+    const thread = this.#threads.find(({ silentRounds: stalledRounds }) => stalledRounds >= rounds);
     return thread && `the ${thread.name} thread has made no progress for ${thread.silentRounds} s`;
   }
 

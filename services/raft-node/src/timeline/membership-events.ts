@@ -4,7 +4,7 @@ import { hasVote, roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
 
-/** A member has no name until it has started. */
+/** Returns a member's name, or a label with its id, because a member has no name until it has started. */
 export function nameOf({ members }: Membership, id: MemberId): string {
   return members.find((member) => member.id === id)?.name || `member ${hexId(id)}`;
 }
@@ -28,34 +28,34 @@ export function membershipEvents(
     ];
   }
   const events: EventRecord[] = [];
-  const add = (what: "added" | "promoted" | "removed", id: MemberId, text: string): void => {
-    const turn = what === "promoted" ? `/${term}` : "";
+  const add = (action: "added" | "promoted" | "removed", id: MemberId, text: string): void => {
+    const termSuffix = action === "promoted" ? `/${term}` : "";
     events.push({
-      id: `${what}/${hexId(id)}${turn}`,
+      id: `${action}/${hexId(id)}${termSuffix}`,
       time,
-      kind: `member-${what}`,
+      kind: `member-${action}`,
       text,
       memberId: hexId(id),
     });
   };
   const has = ({ members }: Membership, id: MemberId): boolean => members.some((member) => member.id === id);
   for (const { id } of before.members)
-    if (!has(after, id)) add("removed", id, `${labelOf(before, id)} was removed`);
+    if (!has(after, id)) add("removed", id, `${nameWithId(before, id)} was removed`);
   for (const { id, peerUrls } of after.members) {
     const role = roleIn(after.configuration, id);
-    const place = peerUrls.length > 0 ? ` at ${peerUrls[0]}` : "";
-    if (!has(before, id)) add("added", id, `${labelOf(after, id)}${place} was added as a ${role}`);
+    const atUrl = peerUrls.length > 0 ? ` at ${peerUrls[0]}` : "";
+    if (!has(before, id)) add("added", id, `${nameWithId(after, id)}${atUrl} was added as a ${role}`);
     else if (role !== roleIn(before.configuration, id))
       add(
         "promoted",
         id,
-        `${labelOf(after, id)} ${hasVote({ role }) ? `was promoted to a ${role}` : "has become a standby"}`,
+        `${nameWithId(after, id)} ${hasVote({ role }) ? `was promoted to a ${role}` : "has become a standby"}`,
       );
   }
   return events;
 }
 
-/** A member and its replacement have the same name. */
-function labelOf({ members }: Membership, id: MemberId): string {
+/** Returns a member's name with its id, because a member and its replacement have the same name. */
+function nameWithId({ members }: Membership, id: MemberId): string {
   return `${members.find((member) => member.id === id)?.name || "a member"} (${hexId(id)})`;
 }

@@ -5,15 +5,15 @@ const SECOND = 1000;
 const MINUTE = 60_000;
 const HOUR = 3_600_000;
 const DAY = 86_400_000;
-/** Spans are joined as they grow old. The age counts from the newest span, so that all members join alike. */
-const STEPS = [
+/** The time resolution of spans by their age: older spans are merged into coarser steps. The age counts from the newest span, so that all members merge alike. */
+const RESOLUTIONS = [
   { ageMs: 5 * MINUTE, stepMs: SECOND },
   { ageMs: HOUR, stepMs: 10 * SECOND },
   { ageMs: DAY, stepMs: 5 * MINUTE },
   { ageMs: 30 * DAY, stepMs: HOUR },
   { ageMs: Infinity, stepMs: DAY },
 ];
-/** Enough for more than two years of constant writing. */
+/** The most spans that are kept, which is enough for more than two years of constant writing. */
 export const SPANS_MAX = 2500;
 
 /** Merges spans of any members, oldest first. Joining and dropping make a time less exact, but never wrong. */
@@ -24,12 +24,12 @@ export function mergedSpans(spans: readonly RevisionSpan[]): RevisionSpan[] {
   for (const span of sorted) {
     const [first, last, earliest, latest] = span;
     const before = merged.at(-1);
-    const { stepMs } = STEPS.find(({ ageMs }) => newest - latest < ageMs)!;
+    const { stepMs } = RESOLUTIONS.find(({ ageMs }) => newest - latest < ageMs)!;
     if (before !== undefined && before[0] <= first && before[1] === last) continue;
     // A span without a beginning would take the times from the revisions after it.
-    const joins =
+    const isSameStep =
       before !== undefined && before[2] > 0 && Math.floor(before[3] / stepMs) === Math.floor(latest / stepMs);
-    if (!joins) merged.push(span);
+    if (!isSameStep) merged.push(span);
     else if (first < before[0]) merged[merged.length - 1] = [first, last, earliest, latest];
     else merged[merged.length - 1] = [before[0], last, before[2], Math.max(before[3], latest)];
   }
@@ -38,11 +38,11 @@ export function mergedSpans(spans: readonly RevisionSpan[]): RevisionSpan[] {
 
 /** Returns the times that are known. A revision that no span has lies between its neighbours. */
 export function timesOf(spans: readonly RevisionSpan[], revisions: readonly number[]): RevisionTime[] {
-  const begun = spans.filter(([, , earliest]) => earliest > 0);
+  const spansWithStart = spans.filter(([, , earliest]) => earliest > 0);
   return revisions.flatMap((revision) => {
-    const at = firstWith(begun, revision);
-    const earliest = ((begun[at]?.[0] ?? Infinity) <= revision ? begun[at] : begun[at - 1])?.[2];
-    const latest = spans[firstWith(spans, revision)]?.[3];
+    const index = findFirstSpanFrom(spansWithStart, revision);
+    const earliest = ((spansWithStart[index]?.[0] ?? Infinity) <= revision ? spansWithStart[index] : spansWithStart[index - 1])?.[2];
+    const latest = spans[findFirstSpanFrom(spans, revision)]?.[3];
     if (earliest === undefined || latest === undefined) return [];
     // The clocks of two leaders may differ.
     return [{ revision, earliest: Math.min(earliest, latest), latest: Math.max(earliest, latest) }];
@@ -57,8 +57,8 @@ export function newestWrite(
   spans: readonly RevisionSpan[],
   revision: number,
 ): { readonly earliest: number; readonly latest: number | undefined; readonly isCovered: boolean } {
-  const covering = spans[firstWith(spans, revision)];
-  const earliest = spans.findLast(([first, , begun]) => first <= revision && begun > 0)?.[2] ?? 0;
+  const covering = spans[findFirstSpanFrom(spans, revision)];
+  const earliest = spans.findLast(([first, , earliestTime]) => first <= revision && earliestTime > 0)?.[2] ?? 0;
   return { earliest, latest: (covering ?? spans.at(-1))?.[3], isCovered: covering !== undefined };
 }
 
@@ -73,7 +73,7 @@ export function spansUpTo(spans: readonly RevisionSpan[], revision: number): Rev
 export function agesOf(spans: readonly RevisionSpan[], now: number): { revision: Revision; ageMs: number }[] {
   let ageMs = Infinity;
   return spans
-    .filter(([, last], at) => last !== spans[at + 1]?.[1])
+    .filter(([, last], index) => last !== spans[index + 1]?.[1])
     .map(([, revision, , latest]) => ({
       revision: revision as Revision,
       ageMs: (ageMs = Math.min(ageMs, Math.max(0, now - latest))),
@@ -81,7 +81,7 @@ export function agesOf(spans: readonly RevisionSpan[], now: number): { revision:
 }
 
 /** Returns the position of the first span that ends at `revision` or later. */
-function firstWith(spans: readonly RevisionSpan[], revision: number): number {
+function findFirstSpanFrom(spans: readonly RevisionSpan[], revision: number): number {
   let low = 0;
   let high = spans.length;
   while (low < high) {

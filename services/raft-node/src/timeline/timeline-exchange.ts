@@ -15,13 +15,13 @@ export interface TimelineExchangeDependencies {
 interface Peer {
   askedAt: number;
   cursor: TimelineCursor;
-  /** `undefined`: not known yet. */
+  /** Whether the peer has answered the last poll. `undefined`: not known yet. */
   answers?: boolean;
 }
 
-const ANSWER_MS = 1000;
-/** Members tell each other what is new at once. They ask only for what got lost, or to see who answers. */
-const ASK_MS = { usual: 10_000, often: 1000 };
+const RESPONSE_TIMEOUT_MS = 1000;
+/** The intervals at which peers are polled. Members push what is new at once, so they poll only for what got lost, or to see who answers. */
+const POLL_MS = { usual: 10_000, often: 1000 };
 
 /** Gives all members the same timeline, without the log and so without a majority. */
 export class TimelineExchange {
@@ -35,16 +35,16 @@ export class TimelineExchange {
 
   /** Sets the other members. */
   members(ids: readonly MemberId[]): void {
-    const unasked = (): Peer => ({ askedAt: -Infinity, cursor: { incarnation: -1, change: 0, revision: 0 } });
-    this.#peers = new Map(ids.map((id) => [id, this.#peers.get(id) ?? unasked()]));
+    const newPeer = (): Peer => ({ askedAt: -Infinity, cursor: { incarnation: -1, change: 0, revision: 0 } });
+    this.#peers = new Map(ids.map((id) => [id, this.#peers.get(id) ?? newPeer()]));
   }
 
-  /** Whether the member has answered the last question. `undefined`: not known yet. */
+  /** Whether the member has answered the last poll. `undefined`: not known yet. */
   answers(member: MemberId): boolean | undefined {
     return this.#peers.get(member)?.answers;
   }
 
-  /** Keeps what this member has seen, and tells the others. */
+  /** Stores new events and spans, and sends them to the other members. */
   share({ events, spans }: TimelineContents): void {
     const { transport, subjects } = this.dependencies;
     this.store.add({ events, spans });
@@ -52,26 +52,26 @@ export class TimelineExchange {
     for (const member of this.#peers.keys()) transport.publish(subjects.node(member, "maintenance"), request);
   }
 
-  tick(isOften: boolean): void {
+  tick(pollsOften: boolean): void {
     const now = this.dependencies.clock.now();
     for (const [member, peer] of this.#peers) {
-      if (now - peer.askedAt < (isOften || peer.answers !== true ? ASK_MS.often : ASK_MS.usual)) continue;
+      if (now - peer.askedAt < (pollsOften || peer.answers !== true ? POLL_MS.often : POLL_MS.usual)) continue;
       peer.askedAt = now;
-      this.#ask(member, peer);
+      this.#poll(member, peer);
     }
   }
 
-  #ask(member: MemberId, peer: Peer): void {
+  #poll(member: MemberId, peer: Peer): void {
     const { transport, subjects } = this.dependencies;
     const request = this.#request({ after: peer.cursor });
-    transport.request(subjects.node(member, "maintenance"), request, { timeoutMs: ANSWER_MS }, (result) => {
+    transport.request(subjects.node(member, "maintenance"), request, { timeoutMs: RESPONSE_TIMEOUT_MS }, (result) => {
       peer.answers = result.kind === "answer";
       if (result.kind !== "answer") return;
       const answer = tryDecode(decodeNodeAnswer, result.payload);
       const [first] = answer?.kind === "results" ? answer.results : [];
-      const news = first?.ok === true ? parsed<TimelineAnswer>(textOf(first.bytes)) : {};
-      this.store.add(news);
-      peer.cursor = news.cursor ?? peer.cursor;
+      const update = first?.ok === true ? parsed<TimelineAnswer>(textOf(first.bytes)) : {};
+      this.store.add(update);
+      peer.cursor = update.cursor ?? peer.cursor;
     });
   }
 
@@ -80,7 +80,7 @@ export class TimelineExchange {
   }
 }
 
-/** Returns an empty object for what isn't JSON. */
+/** Parses JSON, with nulls as `undefined`. Returns an empty object if the text isn't JSON. */
 export function parsed<T extends object>(json: string): Partial<T> {
   try {
     return (JSON.parse(json, (_key, value: unknown) => value ?? undefined) as T | undefined) ?? {};

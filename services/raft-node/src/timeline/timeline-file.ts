@@ -9,7 +9,7 @@ import type { TimelineContents } from "./timeline-store";
 
 const FILE = "timeline.json";
 export const TIMELINE_FORMAT = 1;
-/** A new event is saved soon. The times of revisions and the sums change all the time, so they wait longer. */
+/** The delays before a save. A new event is saved soon. The times of revisions and the counts of repeated events change all the time, so they wait longer. */
 const SAVE_MS = { soon: 100, later: 3000 };
 
 const TIMELINE_JSON = {
@@ -30,7 +30,11 @@ interface TimelineOwner {
   readonly clusterId: bigint;
 }
 
-/** @param revision That of the member's state. */
+/**
+ * Reads the timeline file of a member.
+ *
+ * @param revision The revision of the member's state.
+ */
 export function readTimeline(owner: TimelineOwner, revision: number): TimelineContents {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start
   const stored = readJsonFileIfWhole(join(owner.dataDir, FILE), TIMELINE_JSON);

@@ -20,13 +20,13 @@ export class TimelineStore {
   #versions = new Map<string, { readonly json: string; readonly change: number }>();
   #change = 0;
 
-  /** @param changed `isNew`: an event has come, and not only grown. */
+  /** @param changed Called after each change. `isNew` is true if an event was added, and not only updated. */
   constructor(
     private readonly incarnation: number,
     private readonly changed: (isNew: boolean) => void,
   ) {}
 
-  /** Skips what is malformed, because it comes from other processes or from a file. */
+  /** Adds events and spans. It skips malformed ones, because they come from other processes or from a file. */
   add({ events, spans }: TimelineContents): void {
     if (Array.isArray(spans) && spans.length > 0) this.#addSpans(spans.filter(isSpan));
     if (Array.isArray(events) && events.length > 0) this.#addEvents(events.filter(isRecord));
@@ -48,13 +48,13 @@ export class TimelineStore {
     };
   }
 
-  /** A subject that is on or off has the events `subject/1`, `subject/2` and so on. An odd number is on. */
+  /** Returns the number of a subject's last toggle. A subject that is on or off has the events `subject/1`, `subject/2` and so on, and an odd number means on. */
   turnOf(subject: string): number {
     const prefix = `${subject}/`;
-    const turns = this.events.map(({ id }) =>
+    const toggles = this.events.map(({ id }) =>
       id.startsWith(prefix) ? Number(id.slice(prefix.length)) || 0 : 0,
     );
-    return turns.reduce((a, b) => Math.max(a, b), 0);
+    return toggles.reduce((a, b) => Math.max(a, b), 0);
   }
 
   #addSpans(spans: readonly RevisionSpan[]): void {
@@ -66,19 +66,19 @@ export class TimelineStore {
 
   #addEvents(events: readonly EventRecord[]): void {
     const before = new Set(this.events);
-    const known = this.#versions;
+    const oldVersions = this.#versions;
     const lastChange = this.#change;
     const shortened = events.map((event) => ({ ...event, text: event.text.slice(0, EVENT_TEXT_MAX) }));
     this.events = mergedRecords([...this.events, ...shortened]);
     this.#versions = new Map(
       this.events.map((event) => {
-        const version = known.get(event.id);
+        const version = oldVersions.get(event.id);
         if (before.has(event)) return [event.id, version!];
         const json = JSON.stringify(event);
         return [event.id, json === version?.json ? version : { json, change: (this.#change += 1) }];
       }),
     );
-    if (this.#change > lastChange) this.changed(this.events.some(({ id }) => !known.has(id)));
+    if (this.#change > lastChange) this.changed(this.events.some(({ id }) => !oldVersions.has(id)));
   }
 }
 

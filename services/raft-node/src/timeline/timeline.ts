@@ -10,7 +10,7 @@ import { membershipEvents, nameOf } from "./membership-events";
 import { parsed, TimelineExchange, type TimelineExchangeDependencies } from "./timeline-exchange";
 import type { TimelineStore } from "./timeline-store";
 
-interface Applied {
+interface AppliedStatus {
   readonly position: Pick<AppliedPosition, "index" | "term" | "revision" | "compactRevision">;
   readonly condition: Pick<StoreCondition, "alarms">;
 }
@@ -23,45 +23,42 @@ export interface TimelineOptions {
   readonly version: string;
 }
 
-export interface TimelineDependencies extends TimelineExchangeDependencies, Applied {
+export interface TimelineDependencies extends TimelineExchangeDependencies, AppliedStatus {
   readonly store: TimelineStore;
   readonly wallClock: () => number;
   readonly raft: () => RaftStatus;
-  /** As of the applied state. */
+  /** The membership in the applied state at the start. */
   readonly membership: Membership;
 }
 
-type Told = Omit<EventRecord, "id" | "time">;
+type EventFields = Omit<EventRecord, "id" | "time">;
 
-/** A shorter silence, or a shorter time without a leader, is no event. */
-const SILENCE_MS = 1500;
+/** A member that is unresponsive, or without a leader, for less than this time causes no event. */
+const OUTAGE_MS_MIN = 1500;
 /** A member that was added may take this long to start. */
-const START_MS = 30_000;
+const STARTUP_GRACE_MS = 30_000;
 const ALARM_EFFECTS: Readonly<Record<Alarm["type"], string>> = {
   "no-space": "the store is full",
   corrupt: "data are corrupt",
 };
 
-/**
- * Writes down what this member sees. The leader is the witness of most events, because a follower may be late. Followers stand in while
- * there is no leader. All witnesses give an event the same id, so it appears once.
- */
+/** Records the cluster events that this member observes. The leader records most events, because a follower may be late. Followers take over while there is no leader. All observers give an event the same id, so it appears once. */
 export class Timeline {
   readonly #exchange: TimelineExchange;
-  #applied: Applied;
+  #applied: AppliedStatus;
   #membership: Membership;
   #leadership: { readonly term: Term; readonly leader: MemberId | undefined } | undefined;
   #leaderless:
     | { readonly since: number; readonly term: Term; readonly of?: MemberId | undefined; isTold?: true }
     | undefined;
-  /** While this member leads: the last entry of earlier terms, and what it saw last after it had applied that one. */
+  /** Set while this member leads: the index of the last entry of earlier terms, and the last revision and time that it has observed since it applied that entry. */
   #leading:
     { readonly after: number; seen?: { readonly revision: number; readonly time: number } } | undefined;
-  /** A follower that replays the log must not take its entries for news. */
+  /** False while a follower replays the log, whose old entries must not be recorded as new events. */
   #hasCaughtUp = false;
   #lastTick = { at: -Infinity, commit: -1 };
   #steadySince = Infinity;
-  /** What this member has found about the others since the leader changed. */
+  /** Whether each other member answers, and since when. It is reset when the leader changes. */
   readonly #presence = new Map<
     MemberId,
     { readonly answers: boolean; readonly since: number; isTold?: true }
@@ -89,7 +86,7 @@ export class Timeline {
   }
 
   stop(): void {
-    this.#noteRevision();
+    this.#recordRevision();
   }
 
   healed(step: string): void {
@@ -99,13 +96,13 @@ export class Timeline {
     });
   }
 
-  /** Tells of data with writes that the cluster lacks. */
+  /** Records that this member has quarantined data with writes that the cluster lacks. */
   kept(writes: KeptWrites): void {
     const { name, memberId } = this.options;
     const text =
       `${name} keeps ${keptRevisionsText(writes)}, which the cluster lacks. To read them, start a copy of ${writes.path} ` +
       "as a cluster of its own. The member's log has the command";
-    this.#once(`kept/${name}/${writes.toRevision}/${writes.path}`, {
+    this.#recordOnce(`kept/${name}/${writes.toRevision}/${writes.path}`, {
       kind: "writes-kept",
       text,
       memberId: hexId(memberId),
@@ -116,53 +113,53 @@ export class Timeline {
     const { clusterId, fork, isFailover } = ancestor;
     const source = fork === undefined ? "" : `, at its revision ${fork.revision}`;
     // The timeline goes on through recoveries in place, so it may have several.
-    this.#once(continuesLog(ancestor) ? `failover/${hexId(clusterId)}` : "recovered", {
+    this.#recordOnce(continuesLog(ancestor) ? `failover/${hexId(clusterId)}` : "recovered", {
       kind: "recovered",
       text: `${isFailover === true ? "a failover" : "quorate recover"} has made this cluster from cluster ${hexId(clusterId)}${source}`,
     });
   }
 
-  /** See {@link newestWrite}. */
+  /** What is known of the time of this member's newest revision. See {@link newestWrite}. */
   get newestWrite(): ReturnType<typeof newestWrite> {
     return newestWrite(this.dependencies.store.spans, this.#applied.position.revision);
   }
 
   healingWaits(why: string): void {
-    this.#sum(`healing-waits/${why}`, "healing", `healing waits: ${why}`);
+    this.#countInSummary(`healing-waits/${why}`, "healing", `healing waits: ${why}`);
   }
 
   /** Answers a `TimelineQuery` with a `TimelineAnswer`, both in JSON. */
   answer(json: string): string {
     const query = parsed<TimelineQuery>(json);
-    const own = hexId(this.options.clusterId);
-    if ((query.clusterId ?? own) !== own) return "{}";
-    // Only members name the cluster. What another process tells must reach the other members too.
+    const ownClusterId = hexId(this.options.clusterId);
+    if ((query.clusterId ?? ownClusterId) !== ownClusterId) return "{}";
+    // Only members name the cluster. Events from another process must be passed on to the other members.
     if (query.clusterId === undefined && query.told !== undefined)
       this.#exchange.share({ events: query.told });
-    if (query.revisions !== undefined) this.#noteRevision();
+    if (query.revisions !== undefined) this.#recordRevision();
     return JSON.stringify(this.dependencies.store.answer(query));
   }
 
-  /** On the way of every write, so it only compares. */
-  applied({ position, condition }: Applied): void {
+  /** Called after each applied batch. It is on the path of every write, so usually it only compares a few numbers. */
+  applied({ position, condition }: AppliedStatus): void {
     const before = this.#applied;
     this.#applied = { position, condition };
-    const isWitness = this.#leading?.seen !== undefined;
-    if (this.#leading !== undefined && !isWitness) this.#noteRevision();
+    const isRecorder = this.#leading?.seen !== undefined;
+    if (this.#leading !== undefined && !isRecorder) this.#recordRevision();
     const isCompacted = position.compactRevision > before.position.compactRevision;
-    const isAlarmed = condition.alarms.length !== before.condition.alarms.length;
-    if (!(isCompacted || isAlarmed) || !isWitness) return;
+    const haveAlarmsChanged = condition.alarms.length !== before.condition.alarms.length;
+    if (!(isCompacted || haveAlarmsChanged) || !isRecorder) return;
     if (isCompacted)
-      this.#sum(
+      this.#countInSummary(
         "compaction",
         "compaction",
         `the history was compacted up to revision ${position.compactRevision}`,
       );
-    if (isAlarmed) this.#noteAlarms();
+    if (haveAlarmsChanged) this.#recordAlarms();
   }
 
-  /** Called after a snapshot has replaced the state. What it holds is no news. */
-  replaced({ position, condition }: Applied): void {
+  /** Called after a snapshot has replaced the state. The changes in a snapshot are not recorded as events. */
+  replaced({ position, condition }: AppliedStatus): void {
     this.#applied = { position, condition };
     this.#hasCaughtUp = false;
   }
@@ -186,11 +183,11 @@ export class Timeline {
     const before = this.#leadership;
     if (term === before?.term && leader === before.leader) return;
     const { memberId, name } = this.options;
-    this.#noteRevision();
+    this.#recordRevision();
     this.#leadership = { term, leader };
     this.#leading = undefined;
     this.#presence.clear();
-    const lost = this.#leaderless;
+    const leaderless = this.#leaderless;
     if (leader === undefined) {
       this.#leaderless ??= {
         since: this.dependencies.wallClock(),
@@ -201,24 +198,24 @@ export class Timeline {
     }
     this.#leaderless = undefined;
     this.#hasCaughtUp = false;
-    if (lost?.isTold && lost.term === term)
-      this.#turn(`leader/${term}`, false, {
+    if (leaderless?.isTold && leaderless.term === term)
+      this.#recordToggle(`leader/${term}`, false, {
         kind: "leader-elected",
         text: `${name} has found the leader ${this.#name(leader)} again`,
         memberId: hexId(leader),
       });
     if (leader !== memberId) return;
-    this.#noteLeader(term, leader);
+    this.#recordLeader(term, leader);
     // Its log ends with the empty entry of its term.
     this.#leading = { after: this.dependencies.raft().last.index - 1 };
-    this.#noteRevision();
+    this.#recordRevision();
   }
 
-  /** How long this member has not heard each silent member, by id in hexadecimal. The count restarts with each new leader. */
+  /** How long each unresponsive member has not answered, by id in hexadecimal. The count restarts with each new leader. */
   get silentMs(): Record<string, number> {
     const now = this.dependencies.wallClock();
-    const silent = [...this.#presence].filter(([, { answers }]) => !answers);
-    return Object.fromEntries(silent.map(([member, { since }]) => [hexId(member), now - since]));
+    const unresponsive = [...this.#presence].filter(([, { answers }]) => !answers);
+    return Object.fromEntries(unresponsive.map(([member, { since }]) => [hexId(member), now - since]));
   }
 
   /** Called twice a second. */
@@ -226,96 +223,94 @@ export class Timeline {
     const raft = this.dependencies.raft();
     const at = this.dependencies.clock.now();
     // After a pause, this process doesn't know yet what has happened meanwhile.
-    if (at - this.#lastTick.at > SILENCE_MS) this.#steadySince = at;
+    if (at - this.#lastTick.at > OUTAGE_MS_MIN) this.#steadySince = at;
     const isAtEnd = raft.commit < raft.last.index || raft.commit === this.#lastTick.commit;
     if (raft.leader !== undefined && raft.commit > 0 && raft.applied >= raft.commit && isAtEnd)
       this.#hasCaughtUp = true;
     this.#lastTick = { at, commit: raft.commit };
-    const standsIn = this.#leaderless !== undefined;
-    this.#exchange.tick(standsIn);
-    this.#noteRevision();
-    if (at - this.#steadySince < SILENCE_MS) return this.#presence.clear();
-    this.#noteLeaderless();
-    if (this.#leading?.seen !== undefined) this.#noteAlarms();
+    const isLeaderless = this.#leaderless !== undefined;
+    this.#exchange.tick(isLeaderless);
+    this.#recordRevision();
+    if (at - this.#steadySince < OUTAGE_MS_MIN) return this.#presence.clear();
+    this.#recordLeaderLoss();
+    if (this.#leading?.seen !== undefined) this.#recordAlarms();
     if (this.#leading !== undefined)
-      for (const peer of raft.peers) this.#notePresence(peer.member, answersLeader(peer));
-    else if (standsIn)
-      for (const { id } of this.#membership.members) this.#notePresence(id, this.#exchange.answers(id));
-    if (this.#leading !== undefined || standsIn) this.#notePresence(this.options.memberId, true);
+      for (const peer of raft.peers) this.#recordPresence(peer.member, isPeerResponsive(peer));
+    else if (isLeaderless)
+      for (const { id } of this.#membership.members) this.#recordPresence(id, this.#exchange.answers(id));
+    if (this.#leading !== undefined || isLeaderless) this.#recordPresence(this.options.memberId, true);
   }
 
   #name(member: MemberId): string {
     return member === this.options.memberId ? this.options.name : nameOf(this.#membership, member);
   }
 
-  #record(id: string, event: Told, time = this.dependencies.wallClock()): void {
+  #record(id: string, event: EventFields, time = this.dependencies.wallClock()): void {
     this.#exchange.share({ events: [{ id, time, ...event }] });
   }
 
-  #once(id: string, event: Told): void {
+  #recordOnce(id: string, event: EventFields): void {
     if (!this.dependencies.store.events.some((known) => known.id === id)) this.#record(id, event);
   }
 
   /** Records that `subject` is on or off now, unless the timeline says so already. */
-  #turn(subject: string, isOn: boolean, event: Told, time?: number): void {
-    const turn = this.dependencies.store.turnOf(subject);
-    if ((turn % 2 === 1) !== isOn) this.#record(`${subject}/${turn + 1}`, event, time);
+  #recordToggle(subject: string, isOn: boolean, event: EventFields, time?: number): void {
+    const lastToggle = this.dependencies.store.turnOf(subject);
+    if ((lastToggle % 2 === 1) !== isOn) this.#record(`${subject}/${lastToggle + 1}`, event, time);
   }
 
-  #noteLeader(term: Term, leader: MemberId): void {
-    this.#once(`elected/${term}`, {
+  #recordLeader(term: Term, leader: MemberId): void {
+    this.#recordOnce(`elected/${term}`, {
       kind: "leader-elected",
       text: `${this.#name(leader)} is the leader of term ${term}`,
       memberId: hexId(leader),
     });
   }
 
-  #noteLeaderless(): void {
-    const lost = this.#leaderless;
-    if (lost === undefined || lost.isTold || !this.#membership.founded) return;
-    if (this.dependencies.wallClock() - lost.since < SILENCE_MS) return;
-    lost.isTold = true;
+  #recordLeaderLoss(): void {
+    const leaderless = this.#leaderless;
+    if (leaderless === undefined || leaderless.isTold || !this.#membership.founded) return;
+    if (this.dependencies.wallClock() - leaderless.since < OUTAGE_MS_MIN) return;
+    leaderless.isTold = true;
     const { memberId, name } = this.options;
-    const { of } = lost;
-    const what =
-      of === undefined
-        ? "finds no leader"
-        : of === memberId
-          ? "has lost the leadership, and nobody has it"
-          : `has lost the leader ${this.#name(of)}, and finds no other`;
-    this.#turn(
-      `leader/${lost.term}`,
+    const { of } = leaderless;
+    let problem: string;
+    if (of === undefined) problem = "finds no leader";
+    else if (of === memberId) problem = "has lost the leadership, and nobody has it";
+    else problem = `has lost the leader ${this.#name(of)}, and finds no other`;
+    this.#recordToggle(
+      `leader/${leaderless.term}`,
       true,
-      { kind: "leader-lost", text: `${name} ${what}`, memberId: hexId(of ?? memberId) },
-      lost.since,
+      { kind: "leader-lost", text: `${name} ${problem}`, memberId: hexId(of ?? memberId) },
+      leaderless.since,
     );
   }
 
-  #notePresence(member: MemberId, answers: boolean | undefined): void {
-    if (answers === undefined || (!answers && !this.#hasStarted(member))) return;
+  #recordPresence(member: MemberId, isResponsive: boolean | undefined): void {
+    if (isResponsive === undefined || (!isResponsive && !this.#hasStarted(member))) return;
     const now = this.dependencies.wallClock();
-    if (this.#presence.get(member)?.answers !== answers) this.#presence.set(member, { answers, since: now });
-    const found = this.#presence.get(member)!;
+    if (this.#presence.get(member)?.answers !== isResponsive) this.#presence.set(member, { answers: isResponsive, since: now });
+    const presence = this.#presence.get(member)!;
     const isLeader = this.#leading !== undefined;
-    // Only the leader insists. Otherwise two members that see different things would correct each other for ever.
-    if ((found.isTold && !isLeader) || (!answers && now - found.since < SILENCE_MS)) return;
+    // Only the leader records its view again after another member has contradicted it. Otherwise two members that see different things would correct each other for ever.
+    if ((presence.isTold && !isLeader) || (!isResponsive && now - presence.since < OUTAGE_MS_MIN)) return;
     const name = this.#name(member);
     const memberId = hexId(member);
     // A member without a leader may itself be the one that is cut off.
     const down = isLeader ? `${name} is down` : `${name} doesn't answer ${this.options.name}`;
-    const event = answers
+    const event = isResponsive
       ? ({ kind: "member-back", text: `${name} is back` } as const)
       : ({ kind: "member-down", text: down } as const);
-    this.#turn(
+    this.#recordToggle(
       `presence/${memberId}`,
-      !answers,
+      !isResponsive,
       { ...event, memberId },
-      answers || found.isTold ? now : found.since,
+      isResponsive || presence.isTold ? now : presence.since,
     );
-    found.isTold = true;
+    presence.isTold = true;
   }
 
-  /** A member that was just added isn't down. It publishes its name and addresses when it starts, but a healing gives it both before. */
+  /** Whether a member has started, so that one that was just added isn't reported as down. It publishes its name and addresses when it starts, but healing gives it both before. */
   #hasStarted(member: MemberId): boolean {
     const { name = "", clientUrls = [] } = this.#membership.members.find(({ id }) => id === member) ?? {};
     const find = (prefix: string): EventRecord | undefined =>
@@ -323,10 +318,10 @@ export class Timeline {
     if (name === "") return false;
     const added = find(`added/${hexId(member)}`);
     if (added === undefined || find(`started/${hexId(member)}/`) !== undefined) return true;
-    return clientUrls.length > 0 && this.dependencies.wallClock() - added.time >= START_MS;
+    return clientUrls.length > 0 && this.dependencies.wallClock() - added.time >= STARTUP_GRACE_MS;
   }
 
-  #noteAlarms(): void {
+  #recordAlarms(): void {
     const active = new Map(
       this.#applied.condition.alarms.map((alarm) => [
         `alarm/${ALARM_NAMES[alarm.type]}/${hexId(alarm.memberId)}`,
@@ -336,35 +331,35 @@ export class Timeline {
     for (const [subject, { type, memberId }] of active) {
       const whose = memberId === 0n ? "" : ` for ${this.#name(memberId as MemberId)}`;
       const text = `alarm ${ALARM_NAMES[type]} was raised${whose}: ${ALARM_EFFECTS[type]}`;
-      this.#turn(subject, true, { kind: "alarm-raised", text, memberId: hexId(memberId) });
+      this.#recordToggle(subject, true, { kind: "alarm-raised", text, memberId: hexId(memberId) });
     }
     const raised = this.dependencies.store.events.filter(({ kind }) => kind === "alarm-raised");
     const ended = new Map(raised.map((event) => [event.id.slice(0, event.id.lastIndexOf("/")), event]));
     for (const [subject, { text, memberId }] of ended)
       if (!active.has(subject))
-        this.#turn(subject, false, {
+        this.#recordToggle(subject, false, {
           kind: "alarm-cleared",
           text: text.replace("raised", "cleared").replace(/: [^:]*$/, ""),
           memberId,
         });
   }
 
-  /** Counts something that may happen often. */
-  #sum(name: string, kind: EventKind, text: string): void {
+  /** Counts an occurrence of something that may happen often, in one summary event. */
+  #countInSummary(name: string, kind: EventKind, text: string): void {
     const now = this.dependencies.wallClock();
     const id = sumId(name, now);
-    const known = this.dependencies.store.events.findLast((event) => event.id === id);
-    // Another witness may have told it already.
-    if (known?.text === text) return;
-    // The latest part gives a sum its text.
-    const until = Math.max(now, (known?.until ?? 0) + 1);
+    const summary = this.dependencies.store.events.findLast((event) => event.id === id);
+    // Another member may have recorded it already.
+    if (summary?.text === text) return;
+    // The occurrence with the latest `until` gives the summary its text.
+    const until = Math.max(now, (summary?.until ?? 0) + 1);
     const counter = `term ${this.#leadership?.term}`;
-    const counts = { [counter]: (known?.counts?.[counter] ?? 0) + 1 };
+    const counts = { [counter]: (summary?.counts?.[counter] ?? 0) + 1 };
     this.#record(id, { kind, text, until, counts }, now);
   }
 
-  /** Only the leader knows when a revision is new. */
-  #noteRevision(): void {
+  /** Records the time of the revisions since the last call. Only the leader knows when a revision is new. */
+  #recordRevision(): void {
     const leading = this.#leading;
     const { index, revision } = this.#applied.position;
     if (leading === undefined || index < leading.after) return;
@@ -380,7 +375,7 @@ export class Timeline {
   }
 }
 
-/** A new leader counts all members as active at first. `undefined`: this one hasn't answered yet. */
-function answersLeader({ active, match, state }: RaftStatus["peers"][number]): boolean | undefined {
+/** Whether a peer answers the leader. `undefined` if it hasn't answered yet, because a new leader counts all members as active at first. */
+function isPeerResponsive({ active, match, state }: RaftStatus["peers"][number]): boolean | undefined {
   return active && match === 0 && state !== "snapshot" ? undefined : active;
 }

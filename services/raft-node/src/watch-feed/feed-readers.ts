@@ -2,15 +2,16 @@ import type { Instant } from "@quorate/base";
 import { isReplySubject } from "@quorate/wire";
 import type { FeedMode } from "../messages/applier-messages";
 
-/** Further fan-outs share one subject, and the broker makes the copies. */
+/** The most fan-outs that get the feed on a subject of their own. Further ones share one subject, and the broker makes the copies. */
 const OWN_SUBJECTS_MAX = 8;
 
+/** What the fan-outs on one subject have asked for, and until when. */
 interface Interest {
-  /** Until when the feed is sent there. */
+  /** Until when the feed is sent to the subject. */
   readonly until: Instant;
-  /** Until when it has events. */
+  /** Until when the feed has events. */
   readonly eventsUntil: Instant;
-  /** Until when these have previous key-values. */
+  /** Until when the events have previous key-values. */
   readonly previousUntil: Instant;
 }
 
@@ -38,14 +39,14 @@ export class FeedReaders {
   /**
    * Adds a fan-out, or renews its interest.
    *
-   * @param own Its own subject, if it has named one.
+   * @param ownSubject Its own subject, if it has named one.
    * @returns False if it has to read the shared subject.
    */
-  renew(own: string, wantsEvents: boolean, now: Instant, until: Instant, wantsPrevious = true): boolean {
-    this.#forget(now);
-    const hasRoom = this.#interests.has(own) || this.#interests.size < OWN_SUBJECTS_MAX;
-    const isOwn = own !== "" && isReplySubject(own) && hasRoom;
-    const subject = isOwn ? own : this.shared;
+  renew(ownSubject: string, wantsEvents: boolean, now: Instant, until: Instant, wantsPrevious = true): boolean {
+    this.#dropExpired(now);
+    const hasCapacity = this.#interests.has(ownSubject) || this.#interests.size < OWN_SUBJECTS_MAX;
+    const isOwn = ownSubject !== "" && isReplySubject(ownSubject) && hasCapacity;
+    const subject = isOwn ? ownSubject : this.shared;
     const { eventsUntil = -Infinity, previousUntil = -Infinity } = this.#interests.get(subject) ?? {};
     this.#interests.set(subject, {
       until,
@@ -55,7 +56,7 @@ export class FeedReaders {
     return isOwn;
   }
 
-  /** The most that any fan-out wants, and until when. */
+  /** Returns the fullest feed mode that any fan-out wants, and until when. */
   wanted(now: Instant): { readonly mode: FeedMode; readonly until: Instant } {
     for (const [mode, field] of MODES) {
       let until = -Infinity;
@@ -66,7 +67,7 @@ export class FeedReaders {
   }
 
   subjects(now: Instant): FeedSubjects {
-    this.#forget(now);
+    this.#dropExpired(now);
     const withEvents: string[] = [];
     const withoutEvents: string[] = [];
     for (const [subject, { eventsUntil }] of this.#interests)
@@ -78,7 +79,7 @@ export class FeedReaders {
     return (this.#interests.get(subject)?.previousUntil ?? -Infinity) > now;
   }
 
-  #forget(now: Instant): void {
+  #dropExpired(now: Instant): void {
     for (const [subject, { until }] of this.#interests) if (until <= now) this.#interests.delete(subject);
   }
 }

@@ -33,23 +33,20 @@ import { FeedPositionBatcher } from "./feed-position-batcher";
 import type { ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
 
 /** How long the feed goes on after the last request for it, in milliseconds. Fan-outs ask again every second at the latest. */
-const INTEREST_MS = 4000;
+const INTEREST_TTL_MS = 4000;
 /**
  * How long a batch without events may wait for the next one, in milliseconds. A fan-out that gets its first watcher
  * sends a request, which ends the wait.
  */
-const BARE_HOLD_MS = 50;
+const POSITION_DELAY_MS = 50;
 /** Reads of history that may wait at once. Further ones get no response, and fan-outs send them again. */
 const HISTORY_READS_MAX = 64;
-/**
- * How long the publisher of event subjects may be silent before another fan-out is elected, in milliseconds. Publishers
- * ask again every second.
- */
-const PUBLISHER_HOLD_MS = 3000;
+/** How long the publisher of event subjects may be unresponsive before another fan-out is elected. Publishers ask again every second. */
+const PUBLISHER_TTL_MS = 3000;
 /** Every candidate sends a request within this many milliseconds: they ask every second. */
 const PUBLISHER_REQUEST_MS = 1500;
-/** The applier has failed to answer a read this old, so it is dropped. Fan-outs ask again after 2 s. */
-const HISTORY_MS = 10_000;
+/** A history read that the applier hasn't answered within this time is dropped. Fan-outs ask again after 2 s. */
+const HISTORY_TIMEOUT_MS = 10_000;
 
 export interface FeedServerOptions {
   readonly clusterId: bigint;
@@ -67,8 +64,8 @@ export interface FeedServerDependencies {
   readonly raft: ActorRef<RaftMessage>;
   readonly view: () => NodeView;
   readonly leaderLostAfterMs: () => number;
-  /** Keeps what a fan-out tells about itself. */
-  readonly keepNote?: (note: Note) => void;
+  /** Stores a fan-out's status report. */
+  readonly keepNote?: (report: Note) => void;
 }
 
 interface PendingHistory {
@@ -83,19 +80,19 @@ interface PendingHistory {
  * leader it also elects the fan-out that publishes event subjects.
  *
  * Each request for the feed is answered with the current position. The position is never ahead of the published feed,
- * because the applier reports the events of a batch before the new position, and held batches are published first.
+ * because the applier reports the events of a batch before the new position, and delayed batches are published first.
  */
 export class FeedServer {
   #subscriptions: Subscription[] = [];
   readonly #election: PublisherElection;
-  readonly #held: FeedPositionBatcher;
+  readonly #positionBatcher: FeedPositionBatcher;
   /** Reads that wait for the applier, oldest first. */
-  readonly #histories = new Map<number, PendingHistory>();
+  readonly #pendingHistories = new Map<number, PendingHistory>();
   /** The trace of a sampled request in the next batch. Fan-outs add the delivery to it. */
   nextTrace: TraceContext | undefined;
-  #nextHistory = 1;
-  #published = 0 as Revision;
-  readonly #readers: FeedReaders;
+  #nextHistoryId = 1;
+  #publishedRevision = 0 as Revision;
+  readonly #subscribers: FeedReaders;
   #mode: FeedMode = "off";
   #expiry: Timer | undefined;
   #hasWarned = false;
@@ -104,10 +101,10 @@ export class FeedServer {
     private readonly options: FeedServerOptions,
     private readonly dependencies: FeedServerDependencies,
   ) {
-    this.#readers = new FeedReaders(dependencies.subjects.feed(options.memberId));
-    this.#election = new PublisherElection({ holdMs: PUBLISHER_HOLD_MS, requestMs: PUBLISHER_REQUEST_MS });
-    this.#held = new FeedPositionBatcher(
-      { holdMs: BARE_HOLD_MS },
+    this.#subscribers = new FeedReaders(dependencies.subjects.feed(options.memberId));
+    this.#election = new PublisherElection({ holdMs: PUBLISHER_TTL_MS, requestMs: PUBLISHER_REQUEST_MS });
+    this.#positionBatcher = new FeedPositionBatcher(
+      { holdMs: POSITION_DELAY_MS },
       { clock: dependencies.clock, publish: (span, traces) => this.#publishBare(span, traces) },
     );
   }
@@ -117,8 +114,8 @@ export class FeedServer {
     const { transport, subjects } = this.dependencies;
     this.#subscriptions = [
       transport.subscribe(subjects.node(memberId, "feed"), (message) => this.#renew(message)),
-      transport.subscribe(subjects.node(memberId, "history"), (message) => this.#history(message)),
-      transport.subscribe(subjects.node(memberId, "seat"), (message) => this.#askElection(message)),
+      transport.subscribe(subjects.node(memberId, "history"), (message) => this.#handleHistoryRequest(message)),
+      transport.subscribe(subjects.node(memberId, "seat"), (message) => this.#handleElectionRequest(message)),
     ];
   }
 
@@ -126,37 +123,37 @@ export class FeedServer {
     for (const subscription of this.#subscriptions) subscription.unsubscribe();
     this.#subscriptions = [];
     this.#expiry?.cancel();
-    this.#held.clear();
-    this.#histories.clear();
+    this.#positionBatcher.clear();
+    this.#pendingHistories.clear();
   }
 
   report(report: FeedReport): void {
-    if (report.kind === "feed") return this.#feed(report);
-    const asked = this.#histories.get(report.id);
-    if (asked === undefined) return;
-    this.#histories.delete(report.id);
-    asked.span?.end();
-    const bytes = asked.isUnconfirmed ? unconfirmedHistory(report.bytes) : report.bytes;
-    this.dependencies.transport.publish(asked.reply, bytes, { lasting: true });
+    if (report.kind === "feed") return this.#publishFeed(report);
+    const pending = this.#pendingHistories.get(report.id);
+    if (pending === undefined) return;
+    this.#pendingHistories.delete(report.id);
+    pending.span?.end();
+    const bytes = pending.isUnconfirmed ? unconfirmedHistory(report.bytes) : report.bytes;
+    this.dependencies.transport.publish(pending.reply, bytes, { lasting: true });
   }
 
-  #feed({ span, batch, withoutPrevious, traces }: Extract<FeedReport, { kind: "feed" }>): void {
-    this.#published = span.revision;
+  #publishFeed({ span, batch, withoutPrevious, traces }: Extract<FeedReport, { kind: "feed" }>): void {
+    this.#publishedRevision = span.revision;
     const trace = this.nextTrace;
     this.nextTrace = undefined;
     const now = this.dependencies.clock.now();
-    const { withEvents, withoutEvents } = this.#readers.subjects(now);
+    const { withEvents, withoutEvents } = this.#subscribers.subjects(now);
     const headers = traceHeaders(trace);
     for (const subject of withEvents) {
-      // The applier may have sent this before it knew what is wanted. Watchers then read the events from history.
-      const isEnough = batch !== undefined && !(withoutPrevious && this.#readers.wantsPrevious(subject, now));
+      // The applier may have encoded this batch before it knew what the fan-outs want. Watchers then read the events from history.
+      const isEnough = batch !== undefined && !(withoutPrevious && this.#subscribers.wantsPrevious(subject, now));
       this.#publish(subject, isEnough ? batch : encodeBareBatch(span, traces), headers);
     }
-    if (withoutEvents.length > 0) this.#held.add(span, traces);
+    if (withoutEvents.length > 0) this.#positionBatcher.add(span, traces);
   }
 
   #publishBare(span: FeedSpan, traces: RevisionTraces | undefined): void {
-    const { withoutEvents } = this.#readers.subjects(this.dependencies.clock.now());
+    const { withoutEvents } = this.#subscribers.subjects(this.dependencies.clock.now());
     const batch = encodeBareBatch(span, traces);
     for (const subject of withoutEvents) this.#publish(subject, batch, undefined);
   }
@@ -169,7 +166,7 @@ export class FeedServer {
     const { clock, transport, view } = this.dependencies;
     const { clusterId, memberId } = this.options;
     const now = clock.now();
-    const until = now + INTEREST_MS;
+    const until = now + INTEREST_TTL_MS;
     // A request that can't be decoded counts as one without events, which costs least.
     const {
       events = false,
@@ -180,12 +177,12 @@ export class FeedServer {
     } = tryDecode(decodeFeedRequest, payload) ?? {};
     if (presence !== undefined) return this.dependencies.keepNote?.({ ...presence, kind: "presence" });
     if (note !== undefined) this.dependencies.keepNote?.({ ...note, kind: "fanout" });
-    this.#held.flush(); // before this fan-out may get events, which come after what is held
-    const atOwnSubject = this.#readers.renew(ownSubject, events, now, until, !withoutPrev);
+    this.#positionBatcher.flush(); // before this fan-out may get events, which come after the delayed positions
+    const atOwnSubject = this.#subscribers.renew(ownSubject, events, now, until, !withoutPrev);
     this.#setMode();
     if (reply === undefined) return;
     const { raft, position, condition } = view();
-    const revision = Math.max(position.revision, this.#published) as Revision;
+    const revision = Math.max(position.revision, this.#publishedRevision) as Revision;
     const { compactRevision } = position;
     const { term, leader } = raft;
     transport.publish(
@@ -209,14 +206,14 @@ export class FeedServer {
   #setMode(): void {
     const { clock, applier } = this.dependencies;
     const now = clock.now();
-    const { mode, until } = this.#readers.wanted(now);
+    const { mode, until } = this.#subscribers.wanted(now);
     if (mode !== this.#mode) applier.tell({ kind: "feed", mode });
     this.#mode = mode;
     this.#expiry?.cancel();
     this.#expiry = mode === "off" ? undefined : clock.setTimer(until - now, () => this.#setMode());
   }
 
-  #askElection({ payload, reply }: InboundMessage): void {
+  #handleElectionRequest({ payload, reply }: InboundMessage): void {
     if (reply === undefined) return;
     const answer = this.#electionAnswer(payload);
     if (answer !== undefined)
@@ -232,14 +229,14 @@ export class FeedServer {
     return request && this.#election.ask(request, term, clock.now());
   }
 
-  #history({ payload, reply, headers }: InboundMessage): void {
+  #handleHistoryRequest({ payload, reply, headers }: InboundMessage): void {
     const now = this.dependencies.clock.now();
-    for (const [id, { askedAt, span }] of this.#histories) {
-      if (now - askedAt < HISTORY_MS) break;
-      this.#histories.delete(id); // the applier could not answer
+    for (const [id, { askedAt, span }] of this.#pendingHistories) {
+      if (now - askedAt < HISTORY_TIMEOUT_MS) break;
+      this.#pendingHistories.delete(id); // the applier could not answer
       span?.end();
     }
-    if (reply === undefined || this.#histories.size >= HISTORY_READS_MAX) return;
+    if (reply === undefined || this.#pendingHistories.size >= HISTORY_READS_MAX) return;
     const request = new Uint8Array(payload);
     let linearizable: true | undefined;
     try {
@@ -251,14 +248,14 @@ export class FeedServer {
       this.#hasWarned = true;
       return;
     }
-    const id = this.#nextHistory;
-    this.#nextHistory += 1;
-    const asked = { reply, askedAt: now, span: this.#historySpan(headers), isUnconfirmed: false };
-    this.#histories.set(id, asked);
+    const id = this.#nextHistoryId;
+    this.#nextHistoryId += 1;
+    const pending = { reply, askedAt: now, span: this.#historySpan(headers), isUnconfirmed: false };
+    this.#pendingHistories.set(id, pending);
     const { applier, raft } = this.dependencies;
     if (linearizable === undefined) return applier.tell({ kind: "history", id, request });
     const answer = (bytes: Uint8Array): void => {
-      asked.isUnconfirmed = decodeNodeAnswer(bytes).kind === "refused";
+      pending.isUnconfirmed = decodeNodeAnswer(bytes).kind === "refused";
       applier.tell({ kind: "history", id, request });
     };
     // A request without reads is answered when this member has applied the read index.

@@ -16,18 +16,15 @@ type AppliedEvents = Pick<
 >;
 type HistoryMessage = Extract<ApplierMessage, { kind: "history" }>;
 
-/**
- * Limit for the events of one feed batch, including previous values. It has room for any single put, and takes some
- * milliseconds. Fan-outs read larger batches as history, in parts.
- */
+/** Limit for the events of one feed batch, including previous values. Any single put fits, and encoding takes some milliseconds. Fan-outs read larger batches as history, in parts. */
 export const FEED_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Encodes events for watch fan-outs, in the applier: a feed batch for each applied batch, and history. */
 export class FeedSource {
   mode: FeedMode = "off";
-  readonly #histories = new Deque<HistoryMessage>();
+  readonly #historyRequests = new Deque<HistoryMessage>();
   readonly #users = new EncodedUsers();
-  /** That of the last batch. */
+  /** The auth version of the last batch. */
   #authVersion = authVersionOf(NO_AUTH);
 
   constructor(
@@ -61,14 +58,14 @@ export class FeedSource {
     if (isSame && authVersion === this.#authVersion) return [];
     this.#authVersion = authVersion;
     const span = { prevRevision: before.revision, revision, compactRevision, term, authVersion };
-    const whole = this.hasEvents ? this.#whole(span, applied, traces) : undefined;
-    const batch = whole ?? (this.hasEvents ? this.#bare(before, span, applied, traces) : undefined);
-    const withoutPrevious = whole !== undefined && this.mode === "events";
+    const withEvents = this.hasEvents ? this.#encodeWithEvents(span, applied, traces) : undefined;
+    const batch = withEvents ?? (this.hasEvents ? this.#encodeWithoutEvents(before, span, applied, traces) : undefined);
+    const withoutPrevious = withEvents !== undefined && this.mode === "events";
     return [{ kind: "feed", span, batch, withoutPrevious, traces }];
   }
 
   /** Encodes the batch with its events. Returns `undefined` if they are too large, so that fan-outs must read them as history. */
-  #whole(span: FeedSpan, applied: AppliedEvents, traces: RevisionTraces | undefined): Uint8Array | undefined {
+  #encodeWithEvents(span: FeedSpan, applied: AppliedEvents, traces: RevisionTraces | undefined): Uint8Array | undefined {
     const { view } = this.dependencies.state.stateMachine.current;
     const { prevRevision, revision, compactRevision, term, authVersion } = span;
     const withoutPrevious = this.mode === "events";
@@ -77,12 +74,12 @@ export class FeedSource {
       const { events } = applied;
       if (!fitsFeed(view, events, withoutPrevious ? undefined : compactRevision, FEED_BYTES_MAX))
         return undefined;
-      const fed = withoutPrevious
+      const feedEvents = withoutPrevious
         ? withoutPreviousOf(events)
         : withPreviousOf(view, events, compactRevision, applied.supersededRows);
       return encodeFeedBatch(
         { prevRevision, revision, compactRevision, term, authVersion, bare: false, withoutPrevious, traces },
-        fed,
+        feedEvents,
       );
     } catch (error) {
       answerFailed(this.dependencies.reports, "a feed batch", error);
@@ -91,7 +88,7 @@ export class FeedSource {
   }
 
   /** Encodes a batch without its events. The watchers that it may concern read them as history. */
-  #bare(
+  #encodeWithoutEvents(
     before: AppliedPosition,
     span: FeedSpan,
     { changedPrefixes }: AppliedEvents,
@@ -105,12 +102,12 @@ export class FeedSource {
   }
 
   ask(message: HistoryMessage): void {
-    this.#histories.push(message);
+    this.#historyRequests.push(message);
   }
 
   /** Answers the oldest request. @returns Whether there are more. */
   answerNext(): boolean {
-    const next = this.#histories.shift();
+    const next = this.#historyRequests.shift();
     if (next === undefined) return false;
     const { state, reports, kept } = this.dependencies;
     const { stateMachine } = state;
@@ -129,7 +126,7 @@ export class FeedSource {
     } catch (error) {
       answerFailed(reports, "a part of history", error); // the fan-out gets no response, and asks again
     }
-    return this.#histories.size > 0;
+    return this.#historyRequests.size > 0;
   }
 }
 

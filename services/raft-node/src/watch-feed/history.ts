@@ -21,7 +21,7 @@ const PART_BYTES_MAX = 1024 * 1024;
 /** Memory that an event takes in addition to its key and values. */
 const EVENT_BYTES = 100;
 
-/** One read or feed batch may keep the applier busy for about 20 ms. `history.bench.ts` measures these costs. */
+/** The time budget of one read or feed batch, by the cost estimates below. In practice it keeps the applier busy for about 20 ms. `history.bench.ts` measures these costs. */
 const MICROSECONDS_MAX = 12_000;
 const EVENT_MICROSECONDS = 1;
 const LOOKUP_MICROSECONDS = 4;
@@ -31,7 +31,7 @@ const SKIPPED_BYTES_PER_MICROSECOND = 512;
 export const FED_EVENTS_MAX = MICROSECONDS_MAX / EVENT_MICROSECONDS;
 
 /**
- * Returns the events of the requested ranges from a given place on, as an encoded HistoryResponse. It holds whole revisions, or a part of
+ * Returns the events of the requested ranges from a given position on, as an encoded HistoryResponse. It holds whole revisions, or a part of
  * a revision that is larger than the limit. It may have no events although more follow, because the time for reading is limited too.
  *
  * @param auth The version of the users and roles, and these themselves if the fan-out has asked for them.
@@ -49,7 +49,7 @@ export function encodeHistory(
   const meter = new EventMeter(view, withPrevious ? compactRevision : undefined);
   const bytesMax = Math.min(request.bytesMax, PART_BYTES_MAX);
   const events: Event[] = [];
-  /** The rest of a revision comes alone. */
+  /** The last revision to read. The remainder of a partly sent revision is returned alone. */
   const last = from.sub > 0 ? from.main : revision;
   let next = { main: (last + 1) as Revision, sub: 0 };
   let isFirst = true;
@@ -58,7 +58,7 @@ export function encodeHistory(
     if (main > last) break;
     if (isWanted) meter.add(event);
     else meter.skip(event);
-    // A response must lead on. So it ends before a revision only if that isn't the first, and within one only after a known sub revision.
+    // A response must make progress. So it ends before a revision only if that isn't the first, and within one only after a known sub revision.
     const mayEnd = main > from.main || sub > from.sub;
     if (!isFirst && mayEnd && meter.exceeds(bytesMax)) {
       next = main > from.main ? { main, sub: 0 } : { main, sub };
@@ -68,8 +68,8 @@ export function encodeHistory(
     isFirst = false;
     if (isWanted) events.push(event);
   }
-  const fed = withPrevious ? withPreviousOf(view, events, compactRevision) : withoutPreviousOf(events);
-  return encodeHistoryEvents({ ...head, next, skipped: meter.skipped }, fed);
+  const feedEvents = withPrevious ? withPreviousOf(view, events, compactRevision) : withoutPreviousOf(events);
+  return encodeHistoryEvents({ ...head, next, skipped: meter.skipped }, feedEvents);
 }
 
 /**
@@ -99,7 +99,7 @@ export function withPreviousOf(
   supersededRows?: ApplyResult["supersededRows"],
 ): FedEvent[] {
   const previous = previousKeyValues(view, events, compactRevision, supersededRows);
-  return events.map((event, at) => ({ event, prevKv: previous[at] }));
+  return events.map((event, index) => ({ event, prevKv: previous[index] }));
 }
 
 export function withoutPreviousOf(events: readonly Event[]): FedEvent[] {

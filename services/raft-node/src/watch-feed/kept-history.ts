@@ -7,7 +7,7 @@ export const KEPT_IDLE_MS = 2000;
 /** A slow watcher can delay the physical compaction by this many milliseconds at most. */
 export const KEPT_MS_MAX = 30_000;
 
-interface KeptBatch {
+interface RetainedBatch {
   /** The position before the batch. */
   readonly before: Pick<AppliedPosition, "revision" | "compactRevision">;
   readonly at: number;
@@ -15,7 +15,7 @@ interface KeptBatch {
   readAt: number;
 }
 
-interface KeptCompaction {
+interface RetainedCompaction {
   /** The compact revisions before and after it. */
   readonly before: Revision;
   readonly after: Revision;
@@ -32,15 +32,15 @@ interface KeptCompaction {
 export class KeptHistory {
   /** The revision from which the fan-out of this process needs the history. `undefined`: it has no watchers, or there is none. */
   neededFrom: Revision | undefined;
-  /** Both oldest first. */
-  readonly #batches = new Deque<KeptBatch>();
-  readonly #compactions = new Deque<KeptCompaction>();
+  /** The retained batches and compactions, both oldest first. */
+  readonly #batches = new Deque<RetainedBatch>();
+  readonly #compactions = new Deque<RetainedCompaction>();
 
   constructor(private readonly clock: Clock) {}
 
-  /** Rows that only a later compaction makes unreachable must stay. `undefined`: nothing is kept. */
+  /** The revision up to which the physical compaction may delete rows. `undefined` if no history is retained. */
   get compactRevision(): Revision | undefined {
-    return lowerOf(this.#oldest()?.before.compactRevision, this.#oldestCompaction()?.before);
+    return minRevision(this.#oldestBatch()?.before.compactRevision, this.#oldestCompaction()?.before);
   }
 
   /** Called after each batch, with the compact revisions before and after it. */
@@ -48,18 +48,22 @@ export class KeptHistory {
     if (after > before) this.#compactions.push({ before, after, at: this.clock.now() });
   }
 
-  keep(before: KeptBatch["before"]): void {
-    this.#oldest();
+  keep(before: RetainedBatch["before"]): void {
+    this.#oldestBatch();
     this.#batches.push({ before, at: this.clock.now(), readAt: -Infinity });
   }
 
-  /** Notes a read from `revision` on. @returns The compact revision that holds for it; `undefined` if that history isn't kept. */
+  /**
+   * Records a read from `revision` on.
+   *
+   * @returns The compact revision that applies to it, or `undefined` if that history isn't retained.
+   */
   read(revision: Revision): Revision | undefined {
-    const before = this.#oldest()?.before;
+    const before = this.#oldestBatch()?.before;
     const isInBatch = before !== undefined && revision > before.revision;
-    this.#noteRead(revision);
-    const kept = lowerOf(isInBatch ? before.compactRevision : undefined, this.#oldestCompaction()?.before);
-    return kept !== undefined && revision >= kept ? kept : undefined;
+    this.#recordRead(revision);
+    const retainedFrom = minRevision(isInBatch ? before.compactRevision : undefined, this.#oldestCompaction()?.before);
+    return retainedFrom !== undefined && revision >= retainedFrom ? retainedFrom : undefined;
   }
 
   /** Called after a snapshot has replaced the state, which may lack the rows. */
@@ -68,9 +72,9 @@ export class KeptHistory {
     this.#compactions.drain();
   }
 
-  /** A reader doesn't keep the batches that it has passed. Those ahead of it stay as long as its own, because they are dropped in order. */
-  #noteRead(revision: Revision): void {
-    let reached: KeptBatch | undefined;
+  /** Marks the batch that a reader has reached as in use. Batches that it has passed may expire. Those ahead of it stay as long as its own, because they are dropped in order. */
+  #recordRead(revision: Revision): void {
+    let reached: RetainedBatch | undefined;
     for (const batch of this.#batches) {
       if (revision <= batch.before.revision) break;
       reached = batch;
@@ -78,18 +82,18 @@ export class KeptHistory {
     if (reached !== undefined) reached.readAt = this.clock.now();
   }
 
-  /** Drops the compactions that the fan-out has passed, or whose time is over. */
-  #oldestCompaction(): KeptCompaction | undefined {
+  /** Returns the oldest retained compaction, after dropping those that the fan-out has passed or that have expired. */
+  #oldestCompaction(): RetainedCompaction | undefined {
     const { neededFrom = Infinity } = this;
-    for (let kept = this.#compactions.peek(); kept !== undefined; kept = this.#compactions.peek()) {
-      if (neededFrom < kept.after && this.clock.now() - kept.at < KEPT_MS_MAX) return kept;
+    for (let compaction = this.#compactions.peek(); compaction !== undefined; compaction = this.#compactions.peek()) {
+      if (neededFrom < compaction.after && this.clock.now() - compaction.at < KEPT_MS_MAX) return compaction;
       this.#compactions.shift();
     }
     return undefined;
   }
 
-  /** Drops the batches whose time is over. */
-  #oldest(): KeptBatch | undefined {
+  /** Returns the oldest retained batch, after dropping those that have expired. */
+  #oldestBatch(): RetainedBatch | undefined {
     const now = this.clock.now();
     for (let batch = this.#batches.peek(); batch !== undefined; batch = this.#batches.peek()) {
       if (now - batch.at < KEPT_MS_MAX && now - Math.max(batch.at, batch.readAt) < KEPT_IDLE_MS) return batch;
@@ -99,6 +103,6 @@ export class KeptHistory {
   }
 }
 
-function lowerOf(one: Revision | undefined, other: Revision | undefined): Revision | undefined {
-  return one === undefined || (other !== undefined && other < one) ? other : one;
+function minRevision(a: Revision | undefined, b: Revision | undefined): Revision | undefined {
+  return a === undefined || (b !== undefined && b < a) ? b : a;
 }

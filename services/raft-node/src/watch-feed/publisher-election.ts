@@ -14,10 +14,10 @@ type SourceId = PublisherElectionRequest["source"];
  */
 export class PublisherElection {
   #term = 0 as Term;
-  #holder: SourceId | undefined;
-  #until = -Infinity;
+  #publisher: SourceId | undefined;
+  #expiresAt = -Infinity;
   /** From this time on, in this term, a fan-out that was not the publisher may be elected. */
-  #freeFrom = -Infinity;
+  #openToAllFrom = -Infinity;
   #published = 0 as Revision;
 
   constructor(
@@ -29,7 +29,12 @@ export class PublisherElection {
     },
   ) {}
 
-  /** @param term The term that this node leads. @param now A monotonic time in milliseconds. */
+  /**
+   * Handles a fan-out's request, and returns the elected publisher.
+   *
+   * @param term The term that this node leads.
+   * @param now A monotonic time in milliseconds.
+   */
   ask(
     { source, published, holds }: PublisherElectionRequest,
     term: Term,
@@ -38,12 +43,12 @@ export class PublisherElection {
     if (published > this.#published) this.#published = published;
     if (this.#term !== term) {
       this.#term = term;
-      this.#holder = undefined;
-      this.#freeFrom = now + this.options.requestMs;
+      this.#publisher = undefined;
+      this.#openToAllFrom = now + this.options.requestMs;
     }
-    if (this.#holder !== undefined && now >= this.#until) this.#holder = source;
-    if (this.#holder === undefined && (holds || now >= this.#freeFrom)) this.#holder = source;
-    if (this.#holder === source) this.#until = now + this.options.holdMs;
-    return { holder: this.#holder, published: this.#published };
+    if (this.#publisher !== undefined && now >= this.#expiresAt) this.#publisher = source;
+    if (this.#publisher === undefined && (holds || now >= this.#openToAllFrom)) this.#publisher = source;
+    if (this.#publisher === source) this.#expiresAt = now + this.options.holdMs;
+    return { holder: this.#publisher, published: this.#published };
   }
 }

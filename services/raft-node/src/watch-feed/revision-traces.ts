@@ -14,14 +14,14 @@ export function revisionTraces(
   before: number,
 ): RevisionTraces | undefined {
   let sampled: Map<CommandOutcome | undefined, string> | undefined;
-  let at = 0;
+  let entryOffset = 0;
   for (const { entries } of messages) {
     for (const { type, data } of entries) {
       const traces = type === "command" ? tracesOfEntry(data) : undefined;
       if (traces !== undefined)
         for (const { position, traceparent } of traces)
-          (sampled ??= new Map()).set(outcomes[at]?.[position], traceparent);
-      at += 1;
+          (sampled ??= new Map()).set(outcomes[entryOffset]?.[position], traceparent);
+      entryOffset += 1;
     }
   }
   if (sampled === undefined) return undefined;

@@ -2,11 +2,11 @@ import { backOffMs, messageOf, type Clock } from "@quorate/base";
 import type { Logger } from "@quorate/telemetry";
 import type { WitnessStores } from "@quorate/witness";
 
-/** The attempts last for about ten minutes. A store that the witness has left may be gone for good. */
+/** How often a deletion is attempted, which takes about ten minutes. A store that the witness has left may be gone for good. */
 const ATTEMPTS_MAX = 10;
-const PAUSES = { firstMs: 1000, maxMs: 300_000 };
+const BACKOFF = { firstMs: 1000, maxMs: 300_000 };
 
-/** Deletes the objects that the voters have given up. An old image of a disk could otherwise claim one, and lead with its old data. */
+/** Deletes the witness objects that the voters no longer use. An old image of a disk could otherwise claim one, and lead with its old data. */
 export class FormerObjects {
   readonly #attempts = new Map<string, { failures: number; nextAt: number }>();
 
@@ -19,19 +19,19 @@ export class FormerObjects {
   ) {}
 
   /** Call this only while no voter can need any of the objects. */
-  delete(objects: readonly string[]): void {
+  delete(witnessKeys: readonly string[]): void {
     const { stores, clock, logger } = this.dependencies;
-    for (const known of this.#attempts.keys()) if (!objects.includes(known)) this.#attempts.delete(known);
-    for (const object of objects) {
-      const attempts = this.#attempts.get(object) ?? { failures: 0, nextAt: -Infinity };
+    for (const witnessKey of this.#attempts.keys()) if (!witnessKeys.includes(witnessKey)) this.#attempts.delete(witnessKey);
+    for (const witnessKey of witnessKeys) {
+      const attempts = this.#attempts.get(witnessKey) ?? { failures: 0, nextAt: -Infinity };
       if (clock.now() < attempts.nextAt) continue;
       attempts.nextAt = Infinity;
-      this.#attempts.set(object, attempts);
-      stores.delete(object).catch((error: unknown) => {
+      this.#attempts.set(witnessKey, attempts);
+      stores.delete(witnessKey).catch((error: unknown) => {
         attempts.failures += 1;
         if (attempts.failures < ATTEMPTS_MAX)
-          attempts.nextAt = clock.now() + backOffMs(PAUSES, attempts.failures);
-        else logger.warn("can't delete a former object of the witness", { object, why: messageOf(error) });
+          attempts.nextAt = clock.now() + backOffMs(BACKOFF, attempts.failures);
+        else logger.warn("can't delete a former object of the witness", { object: witnessKey, why: messageOf(error) });
       });
     }
   }

@@ -23,14 +23,14 @@ export interface NodeWitnessOptions {
   readonly cluster: ClusterIdentity;
   readonly electionTimeoutMs: number;
   readonly tickMs: number;
-  /** From `--witness`. */
+  /** The address from `--witness`. */
   readonly address: string | undefined;
 }
 
-/** The way to the stores of a witness. */
+/** Opens the stores of a witness, and names its objects. */
 export interface WitnessAccess {
   readonly open: (address: string) => Promise<WitnessStore>;
-  /** Returns a text of letters and digits that no member has drawn before. */
+  /** Returns a random name of letters and digits that no member has used before. */
   readonly drawName: () => string;
 }
 
@@ -44,19 +44,19 @@ export interface NodeWitnessDependencies {
   readonly clock: Clock;
   readonly wallClock: () => number;
   readonly logger: Logger;
-  /** As of the applied state. */
+  /** The membership in the applied state at the start. */
   readonly membership: Membership;
 }
 
-/** In election timeouts. A stop waits for a renewal before its handover, and for a claim afterwards, each for so long at most. */
-const STOP_TIMEOUTS = 3;
-/** A little more than the longest wait for a renewal. */
-const RENEWAL_TIMEOUTS = 70;
+/** How many election timeouts a stop waits at most: once for a renewal before its leadership transfer, and once for a claim afterwards. */
+const STOP_WAIT_ELECTION_TIMEOUTS = 3;
+/** How many election timeouts a new voter is unready at most. That is a little more than the longest wait for a renewal. */
+const RENEWAL_WAIT_ELECTION_TIMEOUTS = 70;
 const POLL_MS = 20;
 /** A UPS stops all machines at about the same time. So a voter waits this long before it lets the others claim: they may stop too. */
 const STOP_TOGETHER_MS = 500;
 /** A voter that can't use the store tells the others this often, and they believe it for three times as long. */
-const FAULT_MS = 2000;
+const FAULT_REPORT_MS = 2000;
 
 /** The part of a raft-node that connects Raft's rules for the witness with the stores. It does nothing in a cluster without a witness. */
 export class NodeWitness {
@@ -69,9 +69,9 @@ export class NodeWitness {
   /** Settles once this member has stopped, and has said so in its note if the stop was orderly. */
   stopped = Promise.resolve();
   #membership: Membership;
-  #stopsSince: number | undefined;
-  #faultToldAt = -Infinity;
-  #heardFault: { readonly object: string; readonly why: string; readonly until: number } | undefined;
+  #stopAnnouncedAt: number | undefined;
+  #faultReportedAt = -Infinity;
+  #peerFault: { readonly object: string; readonly why: string; readonly until: number } | undefined;
   #awaitsRenewalUntil: number | undefined;
 
   constructor(
@@ -79,11 +79,12 @@ export class NodeWitness {
     private readonly dependencies: NodeWitnessDependencies,
   ) {
     const { clock, witness } = dependencies;
-    const stores = (this.#stores = new WitnessStores({ clock, open: witness.open }));
+    const stores = new WitnessStores({ clock, open: witness.open });
+    this.#stores = stores;
     this.#membership = dependencies.membership;
     this.#messages = new WitnessMessages(options, {
       ...dependencies,
-      answer: (question) => this.#answer(question),
+      answer: (question) => this.#answerQuery(question),
     });
     this.answers = new WitnessAnswers(options, { ...dependencies, stores });
     this.#notes = new ProgressNotes(options.cluster, {
@@ -101,7 +102,7 @@ export class NodeWitness {
     this.#formerObjects = new FormerObjects({ ...dependencies, stores });
   }
 
-  /** `undefined` without a witness, and at a member without a vote. */
+  /** The witness's status as this voter sees it. `undefined` without a witness, and at a member without a vote. */
   get facts(): WitnessFacts | undefined {
     const { address, failure: changeFailure } = this.changes;
     const { configuration } = this.#membership;
@@ -114,16 +115,16 @@ export class NodeWitness {
       leading,
       changeFailure,
       seen: (object) => {
-        const seen = this.answers.seen(object);
-        const heard = this.#heardFault;
-        const isHeard = heard?.object === object && this.dependencies.clock.now() < heard.until;
-        const otherFault = isHeard && seen?.object?.kind === "open" ? heard.why : undefined;
-        return { ...seen, failure: this.#ownFailureAt(object) ?? otherFault };
+        const observation = this.answers.seen(object);
+        const peerFault = this.#peerFault;
+        const isPeerFaultCurrent = peerFault?.object === object && this.dependencies.clock.now() < peerFault.until;
+        const otherFault = isPeerFaultCurrent && observation?.object?.kind === "open" ? peerFault.why : undefined;
+        return { ...observation, failure: this.#ownFailureAt(object) ?? otherFault };
       },
     });
   }
 
-  /** The addresses of the voters' objects. A joint configuration may have two. */
+  /** The witness keys of the voters. A joint configuration may have two. */
   get objects(): string[] {
     return Object.values(objectsOf(this.#membership.configuration));
   }
@@ -134,28 +135,28 @@ export class NodeWitness {
 
   /** Whether this member has just started or joined, and couldn't serve alone yet. A rolling update must not stop the other half then. */
   get awaitsRenewal(): boolean {
-    const { facts } = this;
-    if (!this.#isInUse || facts === undefined) {
+    const { facts: status } = this;
+    if (!this.#isInUse || status === undefined) {
       // A member that is ready stays so. Only a learner has its first vote still to come.
       if (isVoter(this.#membership.configuration, this.options.memberId))
         this.#awaitsRenewalUntil = -Infinity;
       return false;
     }
-    const isLeftOut = facts.half?.includes(hexId(this.options.memberId)) === false;
-    const isAwaited = isLeftOut || ["unknown", "changing", "none"].includes(facts.state);
+    const isLeftOut = status.half?.includes(hexId(this.options.memberId)) === false;
+    const isAwaited = isLeftOut || ["unknown", "changing", "none"].includes(status.state);
     const now = this.dependencies.clock.now();
-    this.#awaitsRenewalUntil ??= now + RENEWAL_TIMEOUTS * this.options.electionTimeoutMs;
+    this.#awaitsRenewalUntil ??= now + RENEWAL_WAIT_ELECTION_TIMEOUTS * this.options.electionTimeoutMs;
     // A store that is down would keep this member from ever being ready.
-    if (!isAwaited || facts.failure !== undefined) this.#awaitsRenewalUntil = -Infinity;
+    if (!isAwaited || status.failure !== undefined) this.#awaitsRenewalUntil = -Infinity;
     return now < this.#awaitsRenewalUntil;
   }
 
-  /** Why this member can't read the object, or write its note there. */
+  /** Returns why this member can't read the witness object, or write its progress note there. */
   #ownFailureAt(object: string): string | undefined {
     return this.answers.seen(object)?.failure ?? this.#notes.failureAt(object);
   }
 
-  /** Whether the voters have an object, or are about to get one. */
+  /** Whether the voters have a witness object, or are about to get one. */
   get #isInUse(): boolean {
     const { witness, configuration } = this.#membership;
     return (witness?.address ?? "") !== "" && configuration.incoming.length % 2 === 0;
@@ -167,9 +168,9 @@ export class NodeWitness {
   }
 
   #warnOfIgnoredFlag(): void {
-    const given = this.options.address;
+    const fromFlag = this.options.address;
     const stored = this.#membership.witness?.address;
-    if (given !== undefined && stored !== undefined && given !== stored)
+    if (fromFlag !== undefined && stored !== undefined && fromFlag !== stored)
       this.dependencies.logger.warn("--witness has no effect, because the cluster has another setting", {
         witness: stored || "none",
         remedy: "Change the flag, or the cluster's setting with `quorate witness set`.",
@@ -179,7 +180,7 @@ export class NodeWitness {
   stop(): void {
     this.#messages.close();
     const close = (): void => this.#stores[Symbol.dispose]();
-    if (this.#stopsSince === undefined) close();
+    if (this.#stopAnnouncedAt === undefined) close();
     else this.stopped = this.#notes.writeLast().then(close);
   }
 
@@ -188,25 +189,25 @@ export class NodeWitness {
     const { witness } = this.#membership;
     if (witness === undefined) return;
     this.#notes.tick(witness.formerObjects.at(-1));
-    this.#tellFault();
+    this.#reportFault();
     if (mayDeleteFormerObjects(witness, this.dependencies.status()))
       this.#formerObjects.delete(witness.formerObjects);
   }
 
-  /** The cluster has no reserve if any voter can't claim, and each of them must report that. */
-  #tellFault(): void {
+  /** Reports to the other voters that this one can't use the witness's store. The cluster has no fault tolerance if any voter can't claim the witness, and each of them must report that. */
+  #reportFault(): void {
     const { incoming, incomingObject: object } = this.#membership.configuration;
     const { memberId } = this.options;
     const now = this.dependencies.clock.now();
-    if (object === undefined || now - this.#faultToldAt < FAULT_MS) return;
+    if (object === undefined || now - this.#faultReportedAt < FAULT_REPORT_MS) return;
     const isMissing = this.answers.seen(object)?.object?.kind === "missing";
     const fault = this.#ownFailureAt(object) ?? (isMissing ? "its object is missing" : undefined);
     if (fault === undefined) return;
-    this.#faultToldAt = now;
+    this.#faultReportedAt = now;
     const why = `${nameOf(this.#membership, memberId)} can't use the store (${fault})`;
     for (const voter of incoming)
       if (voter !== memberId)
-        void this.#messages.ask(voter, { kind: "witness-fault", object, why }, FAULT_MS);
+        void this.#messages.ask(voter, { kind: "witness-fault", object, why }, FAULT_REPORT_MS);
   }
 
   membershipApplied(membership: Membership): void {
@@ -218,26 +219,26 @@ export class NodeWitness {
 
   /** Called as soon as this member is told to stop. From then on it claims nothing. */
   announceStop(): void {
-    this.#stopsSince ??= this.dependencies.clock.now();
+    this.#stopAnnouncedAt ??= this.dependencies.clock.now();
     this.dependencies.raft.tell({ kind: "member-stops", member: this.options.memberId });
   }
 
-  /** Runs `handOver`, and around it lets the other voters get ready to go on without this one. */
-  async leave(handOver: () => Promise<void>): Promise<void> {
+  /** Runs `transferLeadership`, and before and after it lets the other voters get ready to go on without this one. */
+  async leave(transferLeadership: () => Promise<void>): Promise<void> {
     const leads = (): boolean => this.dependencies.status().role === "leader";
     const { clock } = this.dependencies;
     this.announceStop();
-    if (this.#isInUse) await pause(Math.max(0, this.#stopsSince! + STOP_TOGETHER_MS - clock.now()), clock);
+    if (this.#isInUse) await pause(Math.max(0, this.#stopAnnouncedAt! + STOP_TOGETHER_MS - clock.now()), clock);
     await this.#awaitConsent();
     const hasLed = leads();
-    await handOver();
+    await transferLeadership();
     if (hasLed && !leads()) await this.#awaitConsent();
   }
 
   async #awaitConsent(): Promise<void> {
     const { clock, status } = this.dependencies;
     const { memberId: member, electionTimeoutMs } = this.options;
-    const deadline = clock.now() + STOP_TIMEOUTS * electionTimeoutMs;
+    const deadline = clock.now() + STOP_WAIT_ELECTION_TIMEOUTS * electionTimeoutMs;
     while (this.#isInUse && this.facts !== undefined && clock.now() < deadline) {
       const { leader } = status();
       if (leader === undefined) return;
@@ -247,14 +248,14 @@ export class NodeWitness {
     }
   }
 
-  async #answer(question: WitnessQuestion): Promise<WitnessAnswer> {
-    if (question.kind === "witness-stop") return { mayStop: this.#mayStop(question.member) };
-    if (question.kind === "witness-fault") {
-      this.#heardFault = { ...question, until: this.dependencies.clock.now() + 3 * FAULT_MS };
+  async #answerQuery(query: WitnessQuestion): Promise<WitnessAnswer> {
+    if (query.kind === "witness-stop") return { mayStop: this.#mayStop(query.member) };
+    if (query.kind === "witness-fault") {
+      this.#peerFault = { ...query, until: this.dependencies.clock.now() + 3 * FAULT_REPORT_MS };
       return {};
     }
     return await this.#stores
-      .at(question.object, (store, name, signal) => contend(store, name, question.halves, signal))
+      .at(query.object, (store, name, signal) => contend(store, name, query.halves, signal))
       .then(
         (contest) => ({ contest }),
         (error: unknown) => ({ failure: messageOf(error) }),

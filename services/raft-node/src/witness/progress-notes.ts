@@ -22,21 +22,24 @@ interface Attempt {
   failure: string | undefined;
 }
 
-/** A stop, or a start after it, doesn't wait longer for a store whose writes hang. */
+/** How long a stop, or a start after it, waits for a note to be written. The store's writes may hang. */
 const NOTE_WAIT_MS = 2000;
 
 /** Resolves when a write has ended, with or without success, or has taken too long. */
 export function withinNoteTime(write: Promise<void>, clock: Clock): Promise<void> {
   return new Promise((resolve) => {
     const timer = clock.setTimer(NOTE_WAIT_MS, resolve);
-    const ended = (): void => (timer.cancel(), resolve());
+    const ended = (): void => {
+      timer.cancel();
+      resolve();
+    };
     write.then(ended, ended);
   });
 }
 
-/** Writes this voter's progress notes. `notes.ts` of libs/witness says what they are good for. */
+/** Writes this voter's progress notes to the witness. A note names the last committed entry, so that a voter with older data can't claim the witness. See `notes.ts` of libs/witness. */
 export class ProgressNotes {
-  /** The last one for each object. */
+  /** The last attempt for each witness key. */
   readonly #attempts = new Map<string, Attempt>();
   readonly #writes = new Set<Promise<void>>();
 
@@ -50,10 +53,14 @@ export class ProgressNotes {
     return this.#attempts.get(object)?.failure;
   }
 
-  /** @param former The object that the voters have given up last. */
+  /**
+   * Writes the notes that are due.
+   *
+   * @param former The witness key that the voters have given up last.
+   */
   tick(former: string | undefined): void {
     const status = this.dependencies.status();
-    // Until the change is finished, that object isn't deleted. An old image would look there.
+    // Until the change is finished, the former object isn't deleted, and an old disk image would read the notes there.
     const objects = Object.values(objectsOf(status.configuration)).concat(
       status.witness?.isChangeFinished === false ? (former ?? []) : [],
     );
@@ -69,7 +76,7 @@ export class ProgressNotes {
     }
   }
 
-  /** Call this after Raft has stopped. Never rejects. */
+  /** Writes the note that says that this member has stopped. Call it after Raft has stopped. Never rejects. */
   async writeLast(): Promise<void> {
     const { clock, status } = this.dependencies;
     if (this.#attempts.size === 0) return;

@@ -16,15 +16,15 @@ import type { RaftMessage } from "../messages/raft-messages";
 import { withinNoteTime } from "./progress-notes";
 import { headStartMs } from "./witness-rules";
 
-/** What this member has last heard of an object. */
+/** What this member has last observed of a witness object. */
 export interface Seen {
-  /** A failure leaves it as it was. */
+  /** The object's last known state. A failed request leaves it as it was. */
   readonly object?: StoredObject | undefined;
-  /** An entry that a note calls committed, and that this member lacked. So it may not use the object. */
+  /** An entry that a progress note calls committed, and that this member lacked. So it may not use the object. */
   readonly missed?: EntryId | undefined;
   /** Why the last request has failed. */
   readonly failure?: string | undefined;
-  /** Counts the requests, because answers may overtake each other. */
+  /** The sequence number of the request, because responses may overtake each other. */
   readonly request: number;
 }
 
@@ -47,12 +47,12 @@ export interface WitnessAnswersDependencies {
 
 type Outcome = Omit<Seen, "request">;
 
-/** The latency of the store is the median of so many reads. */
+/** The latency of the store is the median of this many reads. */
 const LATENCY_READS = 5;
 
-/** Reads and claims objects for Raft, unless a note forbids it, and remembers the responses for reports. */
+/** Reads and claims witness objects for Raft, unless a progress note forbids it, and remembers the results for status reports. */
 export class WitnessAnswers {
-  readonly #seen = new Map<string, Seen>();
+  readonly #observations = new Map<string, Seen>();
   readonly #readsMs: number[] = [];
   /** The highest latency in the voters' notes. */
   #notedLatencyMs = 0;
@@ -67,24 +67,24 @@ export class WitnessAnswers {
     return Math.round(this.#readsMs.toSorted((a, b) => a - b)[(this.#readsMs.length - 1) >> 1] ?? 0);
   }
 
-  seen(object: string): Seen | undefined {
-    return this.#seen.get(object);
+  seen(witnessKey: string): Seen | undefined {
+    return this.#observations.get(witnessKey);
   }
 
   configured({ incomingObject, outgoingObject }: Configuration): void {
     const { status, lacks, logger } = this.dependencies;
     // A leader that has committed a change isn't deposed, so it should have every committed entry.
-    const { missed } = this.#seen.get(outgoingObject ?? "") ?? {};
+    const { missed } = this.#observations.get(outgoingObject ?? "") ?? {};
     if (missed !== undefined && status().role === "leader" && lacks(missed))
       logger.error("the cluster serves without writes that the witness calls committed", {
         missed,
         why: "the disks that had them have gone back in time, or a copy of this cluster uses the same witness",
       });
-    for (const object of this.#seen.keys())
-      if (object !== incomingObject && object !== outgoingObject) this.#seen.delete(object);
+    for (const object of this.#observations.keys())
+      if (object !== incomingObject && object !== outgoingObject) this.#observations.delete(object);
   }
 
-  /** Carries out the effect `ask-witness`. */
+  /** Reads a witness object, or claims it for the voters in `half`, and gives Raft the result. This performs the effect `ask-witness`. */
   async ask(object: string, half: readonly MemberId[] | undefined): Promise<void> {
     const { stores, raft, status, transport } = this.dependencies;
     // No client reaches a member without a broker, so its claim would only lock out the other half. Raft soon tries again.
@@ -95,7 +95,7 @@ export class WitnessAnswers {
     const { incoming, outgoing, outgoingObject } = status().configuration;
     const voters = object === outgoingObject ? outgoing : incoming;
     const outcome = await stores
-      .at(object, (store, name, signal) => this.#visit(store, name, { voters, half }, signal))
+      .at(object, (store, name, signal) => this.#accessStore(store, name, { voters, half }, signal))
       .catch((error: unknown): Outcome => ({ failure: messageOf(error) }));
     // Raft is told that a forbidden object is missing, which grants nothing. A leader then replaces it. So notes from before a rollback of
     // all disks don't forbid failovers for ever.
@@ -108,14 +108,14 @@ export class WitnessAnswers {
       state: state as ObjectState,
       ...(this.#readsMs.length > 0 && { headStartTicks: Math.ceil(waitMs / this.options.tickMs) }),
     });
-    const before = this.#seen.get(object);
-    const isOvertaken = request < (before?.request ?? 0) && outcome.object?.kind !== "claimed";
-    if (isOvertaken || (before?.object?.kind === "claimed" && outcome.object?.kind === "open")) return;
-    this.#seen.set(object, { ...before, ...outcome, request });
+    const before = this.#observations.get(object);
+    const isStaleResponse = request < (before?.request ?? 0) && outcome.object?.kind !== "claimed";
+    if (isStaleResponse || (before?.object?.kind === "claimed" && outcome.object?.kind === "open")) return;
+    this.#observations.set(object, { ...before, ...outcome, request });
     this.#log(object, before, outcome);
   }
 
-  async #visit(
+  async #accessStore(
     store: WitnessStore,
     name: string,
     {
@@ -127,32 +127,32 @@ export class WitnessAnswers {
     const { memberId: id, cluster } = this.options;
     const { lacks, clock } = this.dependencies;
     const began = clock.now();
-    const [found, all] = await Promise.all([
+    const [stored, allNotes] = await Promise.all([
       store.read(name, signal),
       readNotes(store, name, voters, signal),
     ]);
     if (this.#readsMs.unshift(clock.now() - began) > LATENCY_READS) this.#readsMs.pop();
-    const notes = all.filter((note) => isSameCluster(note, cluster));
+    const notes = allNotes.filter((note) => isSameCluster(note, cluster));
     this.#notedLatencyMs = maxOf([0, ...notes.map(({ latencyMs }) => latencyMs)]);
-    const noted = notes.map(({ committed }) => committed as EntryId);
-    const missed = forbiddingEntry(found, noted, { id, lacks });
-    if (missed !== undefined) return { object: found, missed, failure: undefined };
-    // `quorate recover` relies on the note of a stop. So it is taken back before this member can serve by a claim.
-    const own = notes.find(({ member, isStopped }) => member === id && isStopped);
-    const mayServe = found.kind === "claimed" ? found.half.includes(id) : half !== undefined;
-    if (own !== undefined && mayServe)
-      await withinNoteTime(writeNote(store, name, { ...own, isStopped: false }, signal), clock);
-    const object = half === undefined ? found : await claimObject(store, name, half, signal, found);
+    const committedEntries = notes.map(({ committed }) => committed as EntryId);
+    const missed = forbiddingEntry(stored, committedEntries, { id, lacks });
+    if (missed !== undefined) return { object: stored, missed, failure: undefined };
+    // `quorate recover` relies on the note of a stop. So that note is withdrawn before this member can serve by a claim.
+    const ownStopNote = notes.find(({ member, isStopped }) => member === id && isStopped);
+    const mayServe = stored.kind === "claimed" ? stored.half.includes(id) : half !== undefined;
+    if (ownStopNote !== undefined && mayServe)
+      await withinNoteTime(writeNote(store, name, { ...ownStopNote, isStopped: false }, signal), clock);
+    const object = half === undefined ? stored : await claimObject(store, name, half, signal, stored);
     return { object, missed: undefined, failure: undefined };
   }
 
-  #log(object: string, before: Seen | undefined, { object: found, missed, failure }: Outcome): void {
+  #log(object: string, before: Seen | undefined, { object: stored, missed, failure }: Outcome): void {
     const { logger, status } = this.dependencies;
     if (failure !== undefined && before?.failure === undefined)
       logger.warn("can't reach the witness", { object, why: failure });
     if (failure === undefined && before?.failure !== undefined)
       logger.info("the witness answers again", { object });
-    if (found?.kind === "missing" && before?.object?.kind !== "missing")
+    if (stored?.kind === "missing" && before?.object?.kind !== "missing")
       logger.warn("the object of the witness is missing", {
         object,
         remedy:
@@ -167,9 +167,9 @@ export class WitnessAnswers {
           last: status().last,
         },
       );
-    if (found?.kind === "claimed" && before?.object?.kind !== "claimed")
+    if (stored?.kind === "claimed" && before?.object?.kind !== "claimed")
       logger.warn("half of the voters have claimed the witness, and serve without the others", {
-        half: found.half.map(hexId).join(" "),
+        half: stored.half.map(hexId).join(" "),
       });
   }
 }

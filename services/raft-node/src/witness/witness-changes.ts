@@ -32,40 +32,40 @@ export interface WitnessChangesDependencies {
   readonly messages: Pick<WitnessMessages, "ask">;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Returns a text of letters and digits that no member has drawn before. */
+  /** Returns a random name of letters and digits that no member has used before. */
   readonly drawName: () => string;
 }
 
 /** "busy": nothing has failed, but the members or their leader are changing. */
 type Outcome = "done" | "busy" | { readonly failure: string };
 
-const TEST_MS = 60_000;
+const TEST_TIMEOUT_MS = 60_000;
 /** How long the leader waits for its own entries to be applied. */
-const APPLY_MS = 3000;
+const APPLY_TIMEOUT_MS = 3000;
 /** A test costs some hundred requests, so it is repeated more slowly than a renewal. */
-const PAUSES = { renewal: { firstMs: 500, maxMs: 10_000 }, test: { firstMs: 1000, maxMs: 60_000 } };
+const BACKOFF = { renewal: { firstMs: 500, maxMs: 10_000 }, test: { firstMs: 1000, maxMs: 60_000 } };
 
 /** Sets, moves, renews and removes the witness while this member leads, one change at a time. */
 export class WitnessChanges {
-  /** Why the last change that nobody has ordered has failed. */
+  /** Why the last automatic change has failed. An operator's request gets its failure in the response. */
   failure: string | undefined;
   #running: { readonly address: string; readonly outcome: Promise<Outcome> } | undefined;
   /** The store and the voters of the last test that has passed, while their change isn't done. */
   #tested: string | undefined;
   /** A voter was down during the last test. It may be unable to write, so the next renewal tests again. */
   #hasUntestedVoters = false;
-  /** The store that only an operator's order tests again. */
-  #unfit: { readonly address: string; readonly why: string } | undefined;
+  /** A store that has failed its test in a way that rules it out. Only an operator's request tests it again. */
+  #rejectedStore: { readonly address: string; readonly why: string } | undefined;
   #failures = 0;
   #nextAttemptAt = -Infinity;
 
-  /** @param given The address of `--witness`. It counts until the cluster has a setting of its own. */
+  /** @param flagAddress The address of `--witness`. It counts until the cluster has a setting of its own. */
   constructor(
     private readonly given: string | undefined,
     private readonly dependencies: WitnessChangesDependencies,
   ) {}
 
-  /** Empty: none. */
+  /** The address of the witness's store. Empty: there is no witness. */
   get address(): string {
     return this.dependencies.membership().witness?.address ?? this.given ?? "";
   }
@@ -83,7 +83,7 @@ export class WitnessChanges {
       ? planWitness(address, membership(), status().witness, isHurried)
       : undefined;
     if (plan === undefined) this.failure = undefined;
-    else if (this.#unfit?.address === address) this.failure = this.#unfit.why;
+    else if (this.#rejectedStore?.address === address) this.failure = this.#rejectedStore.why;
     // This is no failed attempt, so the change begins as soon as the others are back.
     else if (plan.needsObject && !this.#isMajority(votersThatAnswer(status())))
       this.failure ??= "a new object needs a majority of the voters";
@@ -94,9 +94,13 @@ export class WitnessChanges {
     return includesMajority(this.dependencies.status().configuration.incoming, (id) => voters.includes(id));
   }
 
-  /** Carries out an operator's order. @returns The response for the gateway, which repeats an order that Raft would refuse now. */
+  /**
+   * Performs an operator's request to set or remove the witness.
+   *
+   * @returns The response for the gateway, which repeats a request that Raft would refuse now.
+   */
   async take(address: string): Promise<Uint8Array> {
-    const outcome = await this.#outcomeOf(address);
+    const outcome = await this.#performRequest(address);
     if (outcome === "busy") {
       const status = this.dependencies.status();
       return refusal(status.role === "leader" ? "configuration-pending" : "not-leader", status);
@@ -104,7 +108,7 @@ export class WitnessChanges {
     return answerWith([{ ok: true, bytes: utf8(outcome === "done" ? "" : outcome.failure) }]);
   }
 
-  async #outcomeOf(address: string): Promise<Outcome> {
+  async #performRequest(address: string): Promise<Outcome> {
     const { status, membership } = this.dependencies;
     const failure = address === "" ? undefined : addressProblem(address);
     if (failure !== undefined) return { failure };
@@ -133,10 +137,10 @@ export class WitnessChanges {
   }
 
   #begin(plan: WitnessPlan): Promise<Outcome> {
-    const isOwn = plan.address === this.address;
+    const isCurrentAddress = plan.address === this.address;
     const outcome = this.#change(plan)
       .catch((error: unknown) => {
-        if (isOwn) this.#failed(plan, error);
+        if (isCurrentAddress) this.#failed(plan, error);
         return { failure: messageOf(error) };
       })
       .finally(() => (this.#running = undefined));
@@ -152,33 +156,35 @@ export class WitnessChanges {
     this.failure = why;
     this.#failures += 1;
     // A store that fails only some races would pass one of many tests.
-    if (error instanceof TwoWinnersError) this.#unfit = { address, why };
-    const pauses = PAUSES[needsTest || this.#hasUntestedVoters ? "test" : "renewal"];
+    if (error instanceof TwoWinnersError) this.#rejectedStore = { address, why };
+    const pauses = BACKOFF[needsTest || this.#hasUntestedVoters ? "test" : "renewal"];
     this.#nextAttemptAt = clock.now() + backOffMs(pauses, this.#failures);
   }
 
   async #change({ address, needsTest, needsObject }: WitnessPlan): Promise<Outcome> {
     const { membership, logger } = this.dependencies;
-    const use = (): string => `${address} ${membership().configuration.incoming.join()}`;
-    const planned = use();
+    const storeAndVoters = (): string => `${address} ${membership().configuration.incoming.join()}`;
+    const planned = storeAndVoters();
     if ((needsTest || this.#hasUntestedVoters) && address !== "" && this.#tested !== planned) {
       await this.#test(address);
       this.#tested = planned;
     }
-    // An operator may move the witness of a half that serves alone. That object is claimed at once, and so is never a reserve.
-    const isOrderedMove = address !== this.address;
-    const object = needsObject ? await this.#create(address, !isOrderedMove) : undefined;
+    // An operator may move the witness of a half that serves alone. That object is claimed at once, and so never provides fault tolerance.
+    const isRequestedMove = address !== this.address;
+    const object = needsObject ? await this.#create(address, !isRequestedMove) : undefined;
     const change = { kind: "witness", address, ...(object && { object }) } as const;
-    const outcome = use() === planned ? await this.#propose(change) : "refused";
+    const outcome = storeAndVoters() === planned ? await this.#propose(change) : "refused";
     // After an unknown outcome the object stays. A joint configuration with a missing object would need a majority to end.
     if (outcome === "refused" && object !== undefined)
       this.dependencies.stores.delete(object).catch(() => undefined);
     if (outcome !== "applied") return "busy";
-    logger.info(
-      address === "" ? "the witness is removed" : needsTest ? "the witness is set" : "the witness is renewed",
-      { address },
-    );
-    this.failure = this.#tested = this.#unfit = undefined;
+    let text = "the witness is renewed";
+    if (address === "") text = "the witness is removed";
+    else if (needsTest) text = "the witness is set";
+    logger.info(text, { address });
+    this.#rejectedStore = undefined;
+    this.#tested = undefined;
+    this.failure = undefined;
     this.#failures = 0;
     this.#nextAttemptAt = -Infinity;
     return "done";
@@ -188,7 +194,7 @@ export class WitnessChanges {
     const { stores, status, membership } = this.dependencies;
     const contenders = votersThatAreUp(status()).map((voter) => this.#contender(voter, address));
     const prefix = `${this.#newName()}-test`;
-    await stores.use(address, (store, signal) => testStore(store, prefix, contenders, signal), TEST_MS);
+    await stores.use(address, (store, signal) => testStore(store, prefix, contenders, signal), TEST_TIMEOUT_MS);
     this.#hasUntestedVoters = contenders.length < membership().configuration.incoming.length;
   }
 
@@ -210,12 +216,16 @@ export class WitnessChanges {
     };
   }
 
-  /** @param needsMajority If a share isn't mounted at the leader, the object would otherwise lie on the leader's own disk. */
+  /**
+   * Creates a new witness object, and returns its key.
+   *
+   * @param needsMajority A majority of the voters must see the object. If a network share isn't mounted at the leader, the object would otherwise be on the leader's own disk.
+   */
   async #create(address: string, needsMajority: boolean): Promise<string> {
     const { stores, status } = this.dependencies;
     const name = this.#newName();
     await stores.use(address, async (store, signal) => {
-      // Only the read tells: a request that was repeated finds its own object.
+      // Only the read shows whether it has worked: a request that was repeated finds its own object.
       await store.create(name, signal);
       if ((await store.read(name, signal)).kind !== "open")
         throw new Error("the store doesn't return an object that was just created");
@@ -224,27 +234,27 @@ export class WitnessChanges {
     if (!needsMajority) return object;
     const up = votersThatAnswer(status());
     const faults = await Promise.all(
-      up.map((voter) => this.#whyUnseen(this.#contender(voter, address), name)),
+      up.map((voter) => this.#checkVisibility(this.#contender(voter, address), name)),
     );
-    if (this.#isMajority(up.filter((_, at) => faults[at] === undefined))) return object;
+    if (this.#isMajority(up.filter((_, index) => faults[index] === undefined))) return object;
     stores.delete(object).catch(() => undefined);
     throw new Error(faults.filter((why) => why !== undefined).join("; ") || "a voter has stopped answering");
   }
 
-  #whyUnseen(voter: Contender, name: string): Promise<string | undefined> {
+  #checkVisibility(voter: Contender, name: string): Promise<string | undefined> {
     const unseen = `${voter.name} can't see the leader's new object. Check that the store is mounted and the same on all voters`;
     return voter.contend(name, []).then(({ isMissing }) => (isMissing ? unseen : undefined), messageOf);
   }
 
   #newName(): string {
-    const { membership, drawName } = this.dependencies;
-    return `quorate-witness-${hexId(membership().clusterId)}-${drawName()}`;
+    const { membership, drawName: randomName } = this.dependencies;
+    return `quorate-witness-${hexId(membership().clusterId)}-${randomName()}`;
   }
 
   #propose(change: MembershipChange): Promise<"applied" | "refused" | "unknown"> {
     const { raft, clock } = this.dependencies;
     return new Promise((resolve) => {
-      const timer = clock.setTimer(APPLY_MS, () => resolve("unknown"));
+      const timer = clock.setTimer(APPLY_TIMEOUT_MS, () => resolve("unknown"));
       raft.tell(
         ownChange(change, (isApplied) => {
           timer.cancel();

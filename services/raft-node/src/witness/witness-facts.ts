@@ -4,12 +4,12 @@ import { objectsOf } from "@quorate/quorum";
 import { isJoint, type Configuration, type RaftStatus } from "@quorate/raft";
 import type { Seen } from "./witness-answers";
 
-/** All that a voter has heard about the witness. */
+/** All that a voter knows about the witness. */
 export interface WitnessKnowledge {
   readonly address: string;
   readonly configuration: Configuration;
   readonly hasLeader: boolean;
-  /** Only at the leader. */
+  /** Raft's status of the witness. Only the leader has it. */
   readonly leading: RaftStatus["witness"];
   /** Why the leader can't give the voters a new object. */
   readonly changeFailure: string | undefined;
@@ -23,22 +23,22 @@ export function witnessFactsOf(knowledge: WitnessKnowledge): WitnessFacts {
   const isBehind =
     !hasLeader &&
     Object.values(objectsOf(configuration)).some((object) => seen(object)?.missed !== undefined);
-  return { ...stateOf(knowledge), ...(isBehind && { isBehind }) };
+  return { ...computeState(knowledge), ...(isBehind && { isBehind }) };
 }
 
-function stateOf({ address, configuration, leading, changeFailure, seen }: WitnessKnowledge): WitnessFacts {
+function computeState({ address, configuration, leading, changeFailure, seen }: WitnessKnowledge): WitnessFacts {
   const { incoming, incomingObject, outgoingObject } = configuration;
   // A half that has claimed the outgoing object serves alone until the change has ended. But the change may have ended without this
   // voter, so a claim of the incoming object comes first.
-  for (const object of [incomingObject, outgoingObject].filter((one) => one !== undefined)) {
-    const { object: found, failure = changeFailure } = seen(object) ?? {};
-    const half = leading?.claims.get(object) ?? (found?.kind === "claimed" ? found.half : undefined);
+  for (const object of [incomingObject, outgoingObject].filter((key) => key !== undefined)) {
+    const { object: stored, failure = changeFailure } = seen(object) ?? {};
+    const half = leading?.claims.get(object) ?? (stored?.kind === "claimed" ? stored.half : undefined);
     if (half !== undefined) return { address, object, state: "claimed", half: half.map(hexId), failure };
   }
   if (incomingObject === undefined)
     return { address, state: incoming.length % 2 === 0 ? "none" : "idle", failure: changeFailure };
-  const { object: found, failure = changeFailure } = seen(incomingObject) ?? {};
-  const state = found === undefined || failure !== undefined ? "unknown" : found.kind;
+  const { object: stored, failure = changeFailure } = seen(incomingObject) ?? {};
+  const state = stored === undefined || failure !== undefined ? "unknown" : stored.kind;
   const isChanging = state === "open" && (isJoint(configuration) || leading?.isChangeFinished === false);
   return { address, object: incomingObject, state: isChanging ? "changing" : state, failure };
 }

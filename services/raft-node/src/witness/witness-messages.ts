@@ -6,7 +6,7 @@ import type { Subjects } from "@quorate/wire";
 import * as z from "zod";
 import { askFounding, serveFounding } from "../messages/founding-subject";
 
-const QUESTION = z.discriminatedUnion("kind", [
+const WITNESS_QUERY = z.discriminatedUnion("kind", [
   /** Asks a voter to race for an object of a test. Without halves, it only looks for the object. */
   z.object({ kind: z.literal("witness-race"), object: z.string(), halves: z.array(ID).readonly() }),
   /** Tells the leader that a voter is about to stop. */
@@ -16,19 +16,19 @@ const QUESTION = z.discriminatedUnion("kind", [
 ]);
 const ENVELOPE = z.object({
   cluster: z.object({ clusterId: ID, mark: z.number().optional() }),
-  question: QUESTION,
+  question: WITNESS_QUERY,
 });
 
-const ANSWER = z.object({
+const WITNESS_RESPONSE = z.object({
   contest: z.object({ isMissing: z.boolean(), winners: z.array(ID).readonly() }).optional(),
   failure: z.string().optional(),
   mayStop: z.boolean().optional(),
 });
 
-export type WitnessQuestion = z.infer<typeof QUESTION>;
-export type WitnessAnswer = z.infer<typeof ANSWER>;
+export type WitnessQuestion = z.infer<typeof WITNESS_QUERY>;
+export type WitnessAnswer = z.infer<typeof WITNESS_RESPONSE>;
 
-/** Carries the questions about the witness, as JSON on `Subjects.founding`, where only members may publish. */
+/** Carries the queries about the witness between members, as JSON on the bootstrap subject, where only members may publish. */
 export class WitnessMessages {
   #subscription: Subscription | undefined;
 
@@ -37,15 +37,15 @@ export class WitnessMessages {
     private readonly dependencies: {
       readonly transport: Transport;
       readonly subjects: Subjects;
-      /** Never rejects. */
+      /** Answers a query of another member. Never rejects. */
       readonly answer: (question: WitnessQuestion) => Promise<WitnessAnswer>;
     },
   ) {}
 
   open(): void {
     const { memberId, cluster } = this.options;
-    this.#subscription = serveFounding(this.dependencies, memberId, ["witness", ENVELOPE], (asked, reply) => {
-      if (isSameCluster(asked.cluster, cluster)) void this.dependencies.answer(asked.question).then(reply);
+    this.#subscription = serveFounding(this.dependencies, memberId, ["witness", ENVELOPE], (envelope, reply) => {
+      if (isSameCluster(envelope.cluster, cluster)) void this.dependencies.answer(envelope.question).then(reply);
     });
   }
 
@@ -53,7 +53,11 @@ export class WitnessMessages {
     this.#subscription?.unsubscribe();
   }
 
-  /** @returns `undefined` without a response. */
+  /**
+   * Sends a query to a member.
+   *
+   * @returns Its response, or `undefined` if none comes in time.
+   */
   async ask(
     member: MemberId,
     question: WitnessQuestion,
@@ -61,6 +65,6 @@ export class WitnessMessages {
   ): Promise<WitnessAnswer | undefined> {
     const { memberId, cluster } = this.options;
     if (member === memberId) return await this.dependencies.answer(question);
-    return await askFounding(this.dependencies, member, { cluster, question }, ANSWER, withinMs);
+    return await askFounding(this.dependencies, member, { cluster, question }, WITNESS_RESPONSE, withinMs);
   }
 }

@@ -9,13 +9,13 @@ import { NOTE_MS, splitObjectAddress } from "@quorate/witness";
 
 export type LeaderStatus = Pick<RaftStatus, "memberId" | "configuration" | "peers" | "witness">;
 
-/** An idle voter's note only shows that the store still takes writes. */
+/** The interval between an idle voter's notes, which only show that the store still takes writes. */
 const IDLE_NOTE_MS = 3 * NOTE_MS;
-/** A claim takes three requests, one after the other. The rest is for a busy machine, and for a first attempt that fails. */
+/** The leader's head start in the race for a claim. A claim takes three requests, one after the other. The margin is for a busy machine, and for a first attempt that fails. */
 const HEAD_START = { requests: 3, marginMs: 300 };
 
 export interface WitnessPlan {
-  /** Empty: the witness is removed. */
+  /** The address of the store. Empty: the witness is removed. */
   readonly address: string;
   /** The voters have not used this store together yet. */
   readonly needsTest: boolean;
@@ -63,12 +63,12 @@ export function votersThatAreUp({ memberId, configuration, peers, witness }: Lea
   );
 }
 
-/** Returns the voters that can be asked to look at a new object. One that is about to stop may be waiting for that very object. */
+/** Returns the voters that can be asked to check a new object. They include those that are about to stop, which may be waiting for that very object. */
 export function votersThatAnswer(status: LeaderStatus): MemberId[] {
   return votersThatAreUp({ ...status, witness: undefined });
 }
 
-/** A half that serves alone would stop with the removal of its witness. */
+/** Whether the voters that are up are a majority. A half that serves alone would stop with the removal of its witness. */
 export function mayRemoveWitness(status: LeaderStatus): boolean {
   const up = votersThatAreUp(status);
   return includesMajority(status.configuration.incoming, (id) => up.includes(id));
@@ -81,7 +81,7 @@ export function mayRemoveWitness(status: LeaderStatus): boolean {
  * - "renew": the others can't use the present object.
  * - "wait": a change or a claim is under way.
  *
- * A leader that may go hands over, and then asks its successor, which claims for the rest.
+ * A leader that may go transfers its leadership, and then asks its successor, which claims for the rest.
  */
 export function judgeStop(stopping: MemberId, status: LeaderStatus): "go" | "renew" | "wait" {
   const { memberId, configuration, witness } = status;
@@ -100,7 +100,7 @@ export function headStartMs(latencyMs: number): number {
   return HEAD_START.marginMs + HEAD_START.requests * latencyMs;
 }
 
-/** A voter writes only while it follows a leader. An old image that starts alone would otherwise replace the note that forbids its claim. */
+/** Returns the committed entry for this voter's next progress note, if it may write one. A voter writes only while it follows a leader: an old disk image that starts alone would otherwise replace the note that forbids its claim. */
 export function entryToNote({
   memberId,
   configuration,
@@ -113,7 +113,7 @@ export function entryToNote({
     : undefined;
 }
 
-/** Somebody may run `quorate recover` at a voter that the leader doesn't hear. That command waits for the leader's next note. */
+/** Returns the interval between progress notes. It stays short while a voter is missing, because somebody may run `quorate recover` there, and that command waits for the leader's next note. */
 export function noteIntervalMs(status: LeaderStatus, isUnchanged: boolean): number {
   const missesVoter =
     status.witness !== undefined && votersThatAreUp(status).length < status.configuration.incoming.length;

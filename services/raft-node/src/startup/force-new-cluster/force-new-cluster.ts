@@ -67,13 +67,13 @@ export async function forceNewCluster(
         from: hexId(plan.from),
       });
     case "due": {
-      const lost = membership.members.filter(({ id }) => id !== memberId);
+      const removedMembers = membership.members.filter(({ id }) => id !== memberId);
       // The only voter has every acknowledged write, so its leases go on.
-      const isWhole = votersOf(membership.configuration).every((id) => id === memberId);
+      const hasAllWrites = votersOf(membership.configuration).every((id) => id === memberId);
       const { index } = endOf(log.start).at;
       const former = { clusterId: identity.clusterId, mark: options.lineage?.mark };
-      const made = {
-        restoredIndex: isWhole ? 0 : index,
+      const newLineageFields = {
+        restoredIndex: hasAllWrites ? 0 : index,
         origin: {
           ...former,
           index,
@@ -81,7 +81,7 @@ export async function forceNewCluster(
           ...(options.keepRevisions !== true && { hasJumped: true }),
         },
       };
-      const lineage = { ancestors: [], ...options.lineage, clusterId, ...made };
+      const lineage = { ancestors: [], ...options.lineage, clusterId, ...newLineageFields };
       changeRecord(dataDir, (record) => ({ ...record, lineage }));
       log.refound(plan.identity, plan.write);
       reanchor(dataDir, log, plan.identity, plan.write.hardState ?? log.start.hardState);
@@ -99,7 +99,7 @@ export async function forceNewCluster(
           from: hexId(identity.clusterId),
           revision: position.revision,
           entriesOfUnknownOutcomeKept: plan.keptEntries,
-          removed: lost.map(({ id }) => hexId(id)).join(" "),
+          removed: removedMembers.map(({ id }) => hexId(id)).join(" "),
         },
       );
     }

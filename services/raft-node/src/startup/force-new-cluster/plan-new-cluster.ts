@@ -12,11 +12,11 @@ export interface NewClusterRequest {
   readonly clusterName: string;
   /** The surviving member, in case its state does not know it yet. */
   readonly member: ClusterMember;
-  /** The list of members gets its present peer URLs. */
+  /** If true, the member list gets the survivor's current peer URLs. */
   readonly isRelisted?: boolean | undefined;
-  /** Replaces the key of tokens, which the old members have too. */
+  /** A new signing key for auth tokens, because the old members have the present one too. */
   readonly tokenKey?: string | undefined;
-  /** The revision doesn't jump. By default it does, also for an only voter, whose directory may be an old copy. */
+  /** If true, the revision doesn't jump. By default it does, also for an only voter, whose directory may be an old copy. */
   readonly keepRevisions?: boolean | undefined;
 }
 
@@ -47,7 +47,7 @@ export type NewClusterPlan =
  * told that the outcome is unknown.
  *
  * After them comes one configuration entry, in a term in which the member has not voted. It makes this member the only
- * one. So the change goes through the log like any other: it is applied at its place, hashed, and sent to members that
+ * one. So the change goes through the log like any other: it is applied at its index, hashed, and sent to members that
  * join later.
  *
  * The new cluster has its own id, so messages and snapshots of the old cluster are rejected, even if its members come back and elect a
@@ -87,15 +87,15 @@ export function planNewCluster(
     type: "configuration",
     data: encodeMembershipEntry({ changeId: 0n, change }),
   } as const;
-  const refounding = { ...entry, chain: crcChainHash(last.chain, entry) };
-  const entries: Entry[] = [refounding];
+  const newClusterEntry = { ...entry, chain: crcChainHash(last.chain, entry) };
+  const entries: Entry[] = [newClusterEntry];
   if (request.isRelisted === true) {
     const update = { kind: "update", id: member.id, peerUrls: member.peerUrls } as const;
     entries.push(
-      entryAfter(refounding, "configuration", encodeMembershipEntry({ changeId: 0n, change: update })),
+      entryAfter(newClusterEntry, "configuration", encodeMembershipEntry({ changeId: 0n, change: update })),
     );
   }
-  if (tokenKey !== undefined) entries.push(entryAfter(entries.at(-1)!, "command", keyCommand(tokenKey)));
+  if (tokenKey !== undefined) entries.push(entryAfter(entries.at(-1)!, "command", encodeTokenKeyCommand(tokenKey)));
   return {
     kind: "due",
     identity: { ...identity, clusterId, clusterName, refoundedFrom: identity.clusterId },
@@ -109,7 +109,7 @@ export function planNewCluster(
 }
 
 /**
- * Plans what a recovery in place writes to a log, by the same rules. The lost members have the key of tokens too, so it is replaced.
+ * Plans what an in-place recovery writes to a log, by the same rules. The lost members have the signing key for auth tokens too, so it is replaced.
  *
  * @returns `undefined` if the log belongs to the new cluster already.
  */
@@ -134,14 +134,14 @@ export function planInPlaceRecovery(
     "configuration",
     encodeMembershipEntry({ changeId: 0n, change }),
   );
-  const key = entryAfter(first, "command", keyCommand(tokenKey));
-  const hardState = { term, vote: id, commit: key.index };
-  return { identity, write: { truncateFrom: undefined, entries: [first, key], hardState } };
+  const keyEntry = entryAfter(first, "command", encodeTokenKeyCommand(tokenKey));
+  const hardState = { term, vote: id, commit: keyEntry.index };
+  return { identity, write: { truncateFrom: undefined, entries: [first, keyEntry], hardState } };
 }
 
 type Entry = LogWrite["entries"][number];
 
-function keyCommand(tokenKey: string): Uint8Array {
+function encodeTokenKeyCommand(tokenKey: string): Uint8Array {
   const bytes = encodeAuthCommand({ action: "set-token-key", tokenKey, replaces: true });
   return encodeCommandBatch([{ kind: "auth", bytes, caller: SYSTEM }]);
 }

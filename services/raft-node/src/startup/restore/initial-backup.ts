@@ -9,7 +9,7 @@ import { openBackup, type BackupPlace } from "./open-backup";
 import { restoreMembers } from "./restore-members";
 
 /**
- * Restores `--initial-backup` for an initial member, into a directory that is emptied first.
+ * The lifecycle record, with the bootstrap agreement of the initial members.
  *
  * @param record Has the agreement of the initial members.
  */
@@ -20,17 +20,16 @@ export async function stageInitialBackup(
   logger: Logger,
 ): Promise<void> {
   const { name, cluster, givenIds, givenPeers: peers } = options;
-  const place = placeOfInitialBackup(options);
-  const { id } = place;
+  const location = placeOfInitialBackup(options);
+  const { id } = location;
   // The brokers' addresses may differ between initial members, but all must restore the same list.
   const members = options.initialCluster.map((founder) => ({ peerUrls: [], ...founder }));
-  // Initial members with another backup or other directories get another cluster id, so their logs never mix with this one. If the flags give
-  // the id, the cluster's mark does that, which comes from `source`.
+  // Initial members with another backup or other directories get another cluster id, so their logs never mix with this one. If the flags give the id, the cluster's nonce does that, which comes from `source`.
   const clusterId = givenIds?.clusterId ?? foundedClusterId([agreement!.clusterId], new Map([[0n, id]]));
   const source = givenIds === undefined ? id : `${id} ${lineageMarkOf(agreement!.directories)}`;
   const memberId = givenIds?.memberId ?? members.find((founder) => founder.name === name)!.id;
   const identity: Identity = { name, memberId, clusterId, cluster, peers, origin: "founder", hasRun: true };
-  await using backup = await openBackup(place, (text) => logger.warn(text));
+  await using backup = await openBackup(location, (text) => logger.warn(text));
   const jumpAbove = options.keepRevisions === true ? undefined : highestRevisionIn(backup.manifests);
   const restored = { cluster, clusterId, members, source, formerIds: [], bumpRevision: 0, jumpAbove };
   logger.warn("the new cluster begins with a backup, which this member restores now", { backup: id });

@@ -16,17 +16,25 @@ import { areBackupsGivenUp, type Answers, type Flags, type ListedBackups } from 
 import { lastBackupOf } from "./last-backup";
 import { openBackup, type BackupPlace } from "./open-backup";
 
-/** Call it before the initial members agree. Later, the backups of the new cluster itself would count. @throws As `openBackup`. */
+/**
+ * Checks that `--initial-backup` is the newest state under the cluster's name. Call it before the initial members agree, because later the backups of the new cluster itself would count.
+ *
+ * @throws As `openBackup`.
+ */
 export async function judgeInitialBackup(
-  place: BackupPlace,
+  location: BackupPlace,
   { cluster, ignoreBackupsUntil }: Pick<Flags, "cluster" | "ignoreBackupsUntil">,
   warn: (text: string) => void,
 ): Promise<Answers["initialBackup"]> {
-  await using backup = await openBackup(place, warn);
+  await using backup = await openBackup(location, warn);
   return await judgeInitialPlan(backup.plan, backup.repositoryOf(cluster), ignoreBackupsUntil);
 }
 
-/** @param repository The backups under the name of the new cluster. */
+/**
+ * Checks that the restore plan leads to the newest state in `repository`.
+ *
+ * @param repository The backups under the name of the new cluster.
+ */
 export async function judgeInitialPlan(
   plan: RestorePlan,
   repository: BackupRepository,
@@ -34,11 +42,11 @@ export async function judgeInitialPlan(
   clock?: Clock,
 ): Promise<Answers["initialBackup"]> {
   let last: ListedBackups["last"];
-  const wish = ({ manifests, problems, unfinished }: ListedTarget): RestoreWish => {
+  const selectNewest = ({ manifests, problems, unfinished }: ListedTarget): RestoreWish => {
     last = lastBackupOf([...[...manifests, ...problems].map(({ id }) => id), ...unfinished]);
     return { target: "newest" };
   };
-  const newest = await judgeTarget(repository, wish, [], clock).catch((error: unknown) => {
+  const newest = await judgeTarget(repository, selectNewest, [], clock).catch((error: unknown) => {
     if (error instanceof NoSuchBackupError) return error;
     throw error;
   });
@@ -48,10 +56,10 @@ export async function judgeInitialPlan(
   return isSameState(newest.plan, plan) ? "allowed" : { ...refusal, newest: listedIdOf(newest.plan.point) };
 }
 
-function isSameState(one: RestorePlan, other: RestorePlan): boolean {
+function isSameState(a: RestorePlan, b: RestorePlan): boolean {
   return (
-    one.history.id === other.history.id &&
-    one.point.revision === other.point.revision &&
-    one.point.index === other.point.index
+    a.history.id === b.history.id &&
+    a.point.revision === b.point.revision &&
+    a.point.index === b.point.index
   );
 }

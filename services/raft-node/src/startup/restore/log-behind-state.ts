@@ -16,7 +16,7 @@ export interface LogBehindState {
   readonly seed: number;
 }
 
-/** Creates the log of a member whose state is in `directory` already. The log begins behind the state, as after a snapshot. */
+/** Creates the log of a member whose state is in `directory` already. The log begins after the state's last entry, as after a snapshot. */
 export async function createLogBehindState(
   directory: string,
   { identity, configuration, at, seed }: LogBehindState,

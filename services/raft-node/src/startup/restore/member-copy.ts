@@ -27,7 +27,7 @@ import { endOf } from "../../log/log-end";
 import { ChunkRows } from "../../snapshots/chunk-rows";
 import { recentChangesIn } from "./recent-changes";
 
-/** All that a stopped member holds: its state, with every entry of its log applied. */
+/** The contents of a stopped member: its state, with every entry of its log applied. */
 export interface CopyContents {
   readonly identity: LogIdentity;
   readonly last: EntryId;
@@ -37,11 +37,11 @@ export interface CopyContents {
   readonly fromRevision: number | undefined;
   readonly position: AppliedPosition;
   readonly membership: Membership;
-  /** Both at `committed` and at the end. */
+  /** True if the member is a learner both at `committed` and at the end of its log. */
   readonly isLearner: boolean;
-  /** Its log has lost entries that its state has. */
+  /** True if its log has lost entries that its state has. */
   readonly isLogShort: boolean;
-  /** Set if a fork was given. */
+  /** What its log has after the fork. Set only if a fork was given. */
   readonly sinceFork?: SinceFork;
   recentChanges(): RecentChanges;
   /** The rows, as in a full backup. */
@@ -50,7 +50,7 @@ export interface CopyContents {
 
 export interface MemberCopy extends CopyContents, AsyncDisposable {}
 
-interface CopyQuestion {
+interface CopyQuery {
   readonly fromIndex?: number | undefined;
   readonly fork?: LogEnd | undefined;
 }
@@ -63,13 +63,14 @@ interface SinceFork {
   readonly lastWrite: LogEnd | undefined;
 }
 
-const WITHOUT_REVISION: readonly Command["kind"][] = ["auth", "quota", "lease-grant"];
+/** The kinds of client write that create no revision. */
+const KINDS_WITHOUT_REVISION: readonly Command["kind"][] = ["auth", "quota", "lease-grant"];
 const STEP_ENTRIES = 64;
 const STEP_BYTES = 1024 * 1024;
 /** The databases of a member, and the snapshots that it was installing. */
-const DATABASE = /^(?:raft|state|state\.replaced|state\.sealed-\d+)$/;
-/** RocksDB never changes these files, so a second name is as good as a copy. */
-const UNCHANGING = /\.(?:sst|blob)$/;
+const DATABASE_NAME = /^(?:raft|state|state\.replaced|state\.sealed-\d+)$/;
+/** Matches the files that RocksDB never changes. For these a hard link is as good as a copy. */
+const IMMUTABLE_FILE = /\.(?:sst|blob)$/;
 
 /**
  * Reads a stopped member without changing it. Entries that it didn't know to be committed count too, as for `--force-new-cluster`.
@@ -80,7 +81,7 @@ const UNCHANGING = /\.(?:sst|blob)$/;
 export async function openMemberCopy(
   nodeDir: string,
   scratch: string,
-  question: CopyQuestion = {},
+  query: CopyQuery = {},
 ): Promise<MemberCopy> {
   const fence = fenceOf(nodeDir);
   if (fence !== undefined) throw new StorageIdentityError(`its ${fence.part} is corrupt: ${fence.why}`);
@@ -89,11 +90,11 @@ export async function openMemberCopy(
   await remove();
   stack.defer(remove);
   for (const name of await readdir(nodeDir))
-    if (DATABASE.test(name)) await copyDatabase(join(nodeDir, name), join(scratch, name));
+    if (DATABASE_NAME.test(name)) await copyDatabase(join(nodeDir, name), join(scratch, name));
   await using log = await RocksLogStorage.open({ directory: join(scratch, LOG_DIRECTORY) });
   const state = await openAppliedState(scratch, log.start.compacted.index);
   stack.use(state.storage);
-  const contents = contentsOf(log, state, question);
+  const contents = contentsOf(log, state, query);
   const owned = stack.move();
   return { ...contents, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }
@@ -102,7 +103,7 @@ export async function openMemberCopy(
 export function contentsOf(
   log: LogStorage,
   state: AppliedState,
-  { fromIndex, fork }: CopyQuestion,
+  { fromIndex, fork }: CopyQuery,
 ): CopyContents {
   applyUpTo(log.start.hardState.commit, log, state);
   const { position: committed, membership: before } = state.stateMachine;
@@ -112,14 +113,14 @@ export function contentsOf(
     identity: log.start.identity,
     last: { term: position.term, index: position.index } as EntryId,
     committed,
-    fromRevision: fromIndex === undefined ? undefined : firstRevision(fromIndex, log, position),
+    fromRevision: fromIndex === undefined ? undefined : estimateFirstRevision(fromIndex, log, position),
     position,
     membership,
-    isLearner: [before, membership].every((one) => isLearner(one, log.start.identity.memberId)),
+    isLearner: [before, membership].every((version) => isLearner(version, log.start.identity.memberId)),
     isLogShort: endOf(log.start).at.index < position.index,
-    ...(fork && { sinceFork: sinceFork(fork, log) }),
+    ...(fork && { sinceFork: findWritesSinceFork(fork, log) }),
     recentChanges: () => recentChangesIn(state.store, position),
-    chunks: () => chunksOf(state),
+    chunks: () => readChunks(state),
   };
 }
 
@@ -141,7 +142,7 @@ async function copyDatabase(from: string, to: string): Promise<void> {
   await mkdir(to, { recursive: true, mode: 0o700 });
   for (const name of await readdir(from)) {
     const paths = [join(from, name), join(to, name)] as const;
-    await (UNCHANGING.test(name) ? link(...paths).catch(() => copyFile(...paths)) : copyFile(...paths));
+    await (IMMUTABLE_FILE.test(name) ? link(...paths).catch(() => copyFile(...paths)) : copyFile(...paths));
   }
 }
 
@@ -160,13 +161,15 @@ function applyUpTo(index: LogIndex, log: LogStorage, { stateMachine, store }: Ap
   }
 }
 
-function sinceFork(fork: LogEnd, log: LogStorage): SinceFork {
+function findWritesSinceFork(fork: LogEnd, log: LogStorage): SinceFork {
   const { compacted } = log.start;
   const end = endOf(log.start).at.index;
   const read = (from: number, to: number): readonly Entry[] =>
     log.read(from as LogIndex, to as LogIndex, Infinity);
-  const termAt = (index: number): number | undefined =>
-    index === compacted.index ? compacted.term : index <= end ? read(index, index)[0]?.term : undefined;
+  const termAt = (index: number): number | undefined => {
+    if (index === compacted.index) return compacted.term;
+    return index <= end ? read(index, index)[0]?.term : undefined;
+  };
   // The terms of compacted entries are gone, but terms never fall within a log.
   const lacksFork =
     fork.index < compacted.index ? fork.term > compacted.term : termAt(fork.index) !== fork.term;
@@ -177,7 +180,7 @@ function sinceFork(fork: LogEnd, log: LogStorage): SinceFork {
       if (compareLogEnds(entry, fork) <= 0) return { lacksFork, writes, lastWrite };
       for (const { kind } of committedEntry(entry).commands.filter(isClientWrite)) {
         lastWrite ??= { term: entry.term, index: entry.index };
-        if (WITHOUT_REVISION.includes(kind)) return { lacksFork, writes: "without-revision", lastWrite };
+        if (KINDS_WITHOUT_REVISION.includes(kind)) return { lacksFork, writes: "without-revision", lastWrite };
         writes = "with-revisions";
       }
     }
@@ -185,8 +188,8 @@ function sinceFork(fork: LogEnd, log: LogStorage): SinceFork {
   return { lacksFork, writes: "with-revisions", lastWrite: lastWrite ?? compacted };
 }
 
-/** Counts back from the last revision. Not each request makes a revision, so the result may be too early, but never too late. */
-function firstRevision(
+/** Estimates the first revision of the entries from `fromIndex` on, by counting back from the last revision. Not every request creates a revision, so the result may be too early, but never too late. */
+function estimateFirstRevision(
   fromIndex: number,
   log: LogStorage,
   { revision }: AppliedPosition,
@@ -203,7 +206,7 @@ function firstRevision(
   return Math.max(1, revision - requests) + 1;
 }
 
-async function* chunksOf({ store }: AppliedState): AsyncGenerator<Uint8Array> {
+async function* readChunks({ store }: AppliedState): AsyncGenerator<Uint8Array> {
   let loading = Promise.withResolvers<void>();
   using rows = new ChunkRows(
     { columns: STATE_COLUMNS, chunkBytesMax: STEP_BYTES },

@@ -22,7 +22,7 @@ export interface BackupPlace {
   readonly keyFile: string | undefined;
 }
 
-interface Found extends RestorePlan {
+interface FoundBackup extends RestorePlan {
   readonly repository: BackupRepository;
   readonly manifests: readonly Manifest[];
 }
@@ -33,7 +33,7 @@ export async function openBackup(
   warn: (text: string) => void,
 ): Promise<
   Pick<RestoreMembersRequest, "backups" | "revision" | "expected" | "origin"> &
-    Pick<Found, "manifests"> &
+    Pick<FoundBackup, "manifests"> &
     AsyncDisposable & {
       readonly plan: RestorePlan;
       /** Returns the backups of a cluster in the same store. */
@@ -43,14 +43,14 @@ export async function openBackup(
   const key = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
   await using stack = new AsyncDisposableStack();
   const store = stack.use(await openBlobStore(from, { warn }));
-  const found = await findBackup(id, store, key);
-  const { repository, point } = found;
+  const backup = await findBackup(id, store, key);
+  const { repository, point } = backup;
   const owned = stack.move();
   return {
     backups: readChain(repository, point),
-    origin: originOf(found),
-    manifests: found.manifests,
-    plan: found,
+    origin: originOf(backup),
+    manifests: backup.manifests,
+    plan: backup,
     repositoryOf: (cluster) => new BackupRepository({ cluster, key }, { store }),
     revision: point.revision,
     expected: point.chain.at(-1)!.hashKv,
@@ -59,32 +59,33 @@ export async function openBackup(
 }
 
 /** Searches the backups of all clusters in the store, because the new cluster may have another name. */
-async function findBackup(id: string, store: BlobStore, key: BackupKey | undefined): Promise<Found> {
+async function findBackup(id: string, store: BlobStore, key: BackupKey | undefined): Promise<FoundBackup> {
   const newest: string[] = [];
-  const near: Found[] = [];
+  const possibleMatches: FoundBackup[] = [];
   for (const cluster of await clustersIn(store)) {
     const repository = new BackupRepository({ cluster, key }, { store });
-    let [manifests, isHere]: [readonly Manifest[], boolean] = [[], false];
+    let manifests: readonly Manifest[] = [];
+    let isListed = false;
     try {
       const { plan } = await judgeTarget(repository, (contents) => {
         ({ manifests } = contents);
-        isHere = [...manifests, ...contents.problems].some((one) => one.id === id);
+        isListed = [...manifests, ...contents.problems].some((backup) => backup.id === id);
         return { target: { backup: id } };
       });
-      const found = { ...plan, repository, manifests };
-      if (isHere || found.point.id === id) return found;
-      near.push(found);
+      const candidate = { ...plan, repository, manifests };
+      if (isListed || candidate.point.id === id) return candidate;
+      possibleMatches.push(candidate);
     } catch (error) {
-      if (isHere || !(error instanceof NoSuchBackupError) || error instanceof HistoryChoiceError) throw error;
+      if (isListed || !(error instanceof NoSuchBackupError) || error instanceof HistoryChoiceError) throw error;
     }
     const last = [...linksOf(manifests).keys()].at(-1);
     if (last !== undefined) newest.push(`The newest one of ${cluster} is ${last}.`);
   }
-  // The id of a piece that was merged is known only by its second and its revision, which another cluster may have too.
-  if (near.length === 1) return near[0]!;
-  if (near.length > 1)
+  // The id of a merged segment is known only by its second and its revision, which another cluster may have too.
+  if (possibleMatches.length === 1) return possibleMatches[0]!;
+  if (possibleMatches.length > 1)
     throw new NoSuchBackupError(
-      `Backup ${id} (--initial-backup) was merged, and fits several clusters. Give one of ${near.map(({ point }) => point.id).join(", ")}, or use quorate restore with --cluster-of.`,
+      `Backup ${id} (--initial-backup) was merged, and fits several clusters. Give one of ${possibleMatches.map(({ point }) => point.id).join(", ")}, or use quorate restore with --cluster-of.`,
     );
   throw new NoSuchBackupError(
     `There is no backup ${id} (--initial-backup). ${newest.join(" ") || "The store has no readable backup."}`,

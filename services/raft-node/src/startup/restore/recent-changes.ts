@@ -3,7 +3,7 @@ import { FIRST_CHANGE, type RecentChanges } from "@quorate/lineage";
 import { readEvents, type ReadView, type Revision } from "@quorate/mvcc";
 import type { AppliedPosition } from "@quorate/state-machine";
 
-/** Bounds the time for a store that is never compacted. */
+/** The most revisions that are hashed. It bounds the time for a store that is never compacted. */
 const REVISIONS_MAX = 100_000;
 
 /** Hashes the changes of each of the newest revisions. Only what clients see counts, because members store events in different ways. */
@@ -15,8 +15,8 @@ export function recentChangesIn(
   const hashes = new Array<number>(revision + 1 - fromRevision).fill(0);
   for (const { kind, main, kv } of readEvents(view, fromRevision as Revision)) {
     const head = `${kind} ${kv.createRevision} ${kv.version} ${kv.lease} ${kv.key.length} ${kv.value.length}`;
-    const at = main - fromRevision;
-    hashes[at] = crc32(kv.value, crc32(kv.key, crc32(utf8(head), hashes[at])));
+    const offset = main - fromRevision;
+    hashes[offset] = crc32(kv.value, crc32(kv.key, crc32(utf8(head), hashes[offset])));
   }
   return { fromRevision, hashes };
 }

@@ -54,11 +54,11 @@ export interface RestoreMembersRequest extends Pick<
 export async function restoreMembers(
   request: RestoreMembersRequest,
 ): Promise<{ readonly position: AppliedPosition; readonly hash: number }> {
-  const { cluster, places, backups, revision, expected, access, progress, origin } = request;
+  const { cluster, places: targets, backups, revision, expected, access, progress, origin } = request;
   refuseFormerIds(cluster);
-  const [first, ...others] = places;
+  const [first, ...others] = targets;
   if (first === undefined) throw new RestoreTargetError("Cannot restore: no member is given");
-  const seed = seedOf(cluster, revision);
+  const seed = computeSeed(cluster, revision);
   const { clusterId, bumpRevision, jumpAbove } = cluster;
   const members = cluster.members.map(({ id, name, peerUrls }) => ({
     id: id as MemberId,
@@ -66,7 +66,7 @@ export async function restoreMembers(
     peerUrls,
     clientUrls: [],
   }));
-  for (const { directory } of places) {
+  for (const { directory } of targets) {
     await mkdir(directory, { recursive: true, mode: 0o700 });
     markHalfRestored(directory);
   }
@@ -80,8 +80,8 @@ export async function restoreMembers(
     ...(progress && { progress }),
   });
   for (const { directory } of others) await copyState(first.directory, directory);
-  for (const { directory, memberId } of places) {
-    await foundLog(directory, cluster, memberId as MemberId, { index: restored.position.index, seed });
+  for (const { directory, memberId } of targets) {
+    await createLog(directory, cluster, memberId as MemberId, { index: restored.position.index, seed });
     // The id may come from a token that an earlier restore has used too.
     const lineage = {
       clusterId,
@@ -109,7 +109,7 @@ async function copyState(from: string, to: string): Promise<void> {
 }
 
 /** Creates a log that begins after the applied index, as after a snapshot. */
-async function foundLog(
+async function createLog(
   directory: string,
   { cluster, clusterId, members }: RestoredCluster,
   memberId: MemberId,
@@ -119,7 +119,7 @@ async function foundLog(
   if (member === undefined)
     throw new RestoreTargetError(`${hexId(memberId)} is not a member of the new cluster`);
   const configuration: Configuration = {
-    incoming: members.map(({ id }) => id as MemberId).sort((one, other) => (one < other ? -1 : 1)),
+    incoming: members.map(({ id }) => id as MemberId).sort((a, b) => (a < b ? -1 : 1)),
     outgoing: [],
     learners: [],
   };
@@ -139,16 +139,16 @@ async function foundLog(
 }
 
 /** A hash of everything that all members of the new cluster must have in common. */
-function seedOf(
+function computeSeed(
   { clusterId, members, source, bumpRevision, jumpAbove }: RestoredCluster,
   revision: number,
 ): number {
   const ids = members.map(({ id }) => hexId(id)).sort();
-  const rise = jumpAbove === undefined ? bumpRevision : "by the clock";
-  return crc32(utf8(JSON.stringify([hexId(clusterId), ids, source, revision, rise])));
+  const revisionBump = jumpAbove === undefined ? bumpRevision : "by the clock";
+  return crc32(utf8(JSON.stringify([hexId(clusterId), ids, source, revision, revisionBump])));
 }
 
-/** A backup or a cluster without a mark is told from others by its id alone. */
+/** Refuses a cluster id that a former cluster had. A backup or a cluster without a nonce is distinguished from others by its id alone. */
 function refuseFormerIds({ clusterId, formerIds }: RestoredCluster): void {
   if (!formerIds.includes(clusterId)) return;
   throw new RestoreTargetError(
