@@ -98,7 +98,7 @@ export class BatchAnswers {
     const isOfWrite = unread.some((parts) => parts.isOfWrite);
     if (length > MESSAGE_BYTES_MAX) {
       const acquireSlot: AcquireSlot = (admitted) => delivery.claimPassing(flow, isOfWrite, admitted);
-      const stream = new ResponseStream(chunks, length, acquireSlot, () => this.#release());
+      const stream = new BatchResponseStream(chunks, length, acquireSlot, () => this.#release());
       return this.done({ kind: "ok", bytes: EMPTY_BYTES, stream });
     }
     if (unread.length === 0) return this.#respondInOneMessage(undefined);
@@ -160,7 +160,7 @@ type Chunk = Uint8Array | AnswerParts;
 type AcquireSlot = (admitted: (slot: Pick<AnswerClaim, "release">) => void) => void;
 
 /** Reads a response chunk by chunk. It acquires its streaming slot only at the first request, because a client that has given up sends none. */
-class ResponseStream implements AnswerStream {
+class BatchResponseStream implements AnswerStream {
   #index = 0;
   #slot: Pick<AnswerClaim, "release"> | undefined;
   #isClosed = false;
