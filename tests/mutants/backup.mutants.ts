@@ -248,7 +248,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
   {
     name: "restore-ignores-the-members",
     breaks: "a command asks the member on its machine for the last backup",
-    file: "services/quorate/src/admin/restore/remembered-backups.ts",
+    file: "libs/backup/src/remembered-backups.ts",
     find: "...ofMember.flatMap(rememberedOf)",
     replace: "...ofMember.flatMap(() => [])",
     ...SIMULATED,
@@ -256,7 +256,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
   {
     name: "restore-ignores-quotas",
     breaks: "quotas are those of the restore point",
-    file: "services/quorate/src/admin/restore/restored-access.ts",
+    file: "libs/restore/src/choose-access.ts",
     find: "isDeepStrictEqual(found.earlier ?? NO_ACCESS, found.later)",
     replace: "isDeepStrictEqual((found.earlier ?? NO_ACCESS).auth, found.later?.auth)",
     ...SIMULATED,

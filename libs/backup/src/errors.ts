@@ -78,3 +78,25 @@ export class BackupRemovedError extends NoSuchBackupError {
     super(`Backup ${backup} was removed while it was being read`);
   }
 }
+
+/** Codes of errors that are shown without a stack. */
+const EXPECTED_ERROR_CODES: readonly unknown[] = [
+  "backup-damaged",
+  "backup-encryption-needed",
+  "backup-format",
+  "backup-key",
+  "backup-unreadable",
+  "key-file",
+  "no-such-backup",
+  "blob-store",
+  "backup-aborted",
+  "backup-source",
+  "hash-mismatch",
+  "replay-mismatch",
+  "restore",
+];
+
+/** Returns true for a backup error whose message is enough for the user, so that no stack trace is shown. */
+export function isExpectedBackupError(error: unknown): error is Error {
+  return error instanceof Error && "code" in error && EXPECTED_ERROR_CODES.includes(error.code);
+}

@@ -24,6 +24,7 @@ export {
   BackupKeyError,
   BackupRemovedError,
   BackupUnreadableError,
+  isExpectedBackupError,
   KeyFileError,
   NoSuchBackupError,
 } from "./errors";
@@ -49,6 +50,8 @@ export { planMerge } from "./merge-plan";
 export { mergeBackups, readChain, readEnd } from "./pieces";
 export { chainInStream, isSameStream, type BackupLink } from "./stream";
 export { planDiscard, planExpiry, spoiledIn } from "./removal-plan";
+export { rememberedBackupsAt, toRememberedBackups } from "./remembered-backups";
+export { requestForPlan } from "./request-for-plan";
 export { lackingIn, type RememberedBackup } from "./restore-doubts";
 export {
   findHistory,

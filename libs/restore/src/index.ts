@@ -5,6 +5,7 @@ export {
   RESTORED_REVISION_MAX,
   revisionAfterFailover,
 } from "@quorate/state-machine";
+export { AccessChoiceError, chooseAccess, type AccessSide } from "./choose-access";
 export { readAccess } from "./read-access";
 export { restoreState, type RestoreRequest } from "./restore-state";
 export { openState } from "./open-state";

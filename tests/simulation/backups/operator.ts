@@ -1,9 +1,11 @@
 /** The operator's commands, made of the product's own parts. Only the flags, the output and the restore into RocksDB are left out. */
 import {
   BackupRepository,
+  isExpectedBackupError,
   judgeTarget,
   readChain,
   readJudged,
+  rememberedBackupsAt,
   type BackupKey,
   type ListedTarget,
   type RememberedBackup,
@@ -12,11 +14,7 @@ import {
 } from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
 import type { Clock } from "@quorate/base";
-import { rememberedAt } from "../../../services/quorate/src/admin/restore/remembered-backups";
-import { isExpected } from "../../../services/quorate/src/admin/backup/target-access";
-import { withPointFlags } from "../../../services/quorate/src/admin/restore/refusal";
-import { restoredAccess } from "../../../services/quorate/src/admin/restore/restored-access";
-import { CommandError } from "../../../services/quorate/src/terminal/command-error";
+import { AccessChoiceError, chooseAccess, type AccessSide } from "@quorate/restore";
 import { judgeInitialPlan } from "../../../services/raft-node/src/startup/restore/later-backups";
 import { CLUSTER } from "./members";
 import type { SiteFacts } from "./participants";
@@ -31,8 +29,6 @@ export interface Restored extends Data {
 
 /** With an error, the command exits with 1. */
 export type Outcome = Restored | Error;
-
-export type Side = "earlier" | "later";
 
 /** What the operator has at hand. */
 export interface Means {
@@ -74,7 +70,7 @@ export class Operator {
       { store: means.target },
     ),
   ) {
-    this.#remembered = rememberedAt(world.address, means.site?.knownBackups ?? [], means.status);
+    this.#remembered = rememberedBackupsAt(world.address, means.site?.knownBackups ?? [], means.status);
   }
 
   /** The same target and key, on another machine. */
@@ -94,9 +90,9 @@ export class Operator {
   }
 
   /** `quorate restore`. */
-  restore(wish: RestoreWish, usersFrom?: Side): Promise<Outcome> {
+  restore(wish: RestoreWish, usersFrom?: AccessSide): Promise<Outcome> {
     return this.#run(wish, usersFrom).catch((error: unknown) => {
-      if (isExpected(error) || error instanceof CommandError) return error;
+      if (isExpectedBackupError(error) || error instanceof AccessChoiceError) return error;
       throw error;
     });
   }
@@ -109,11 +105,11 @@ export class Operator {
     return verdict === "allowed" ? outcome : new Error("the member refuses to start");
   }
 
-  async #run(wish: RestoreWish, usersFrom: Side | undefined): Promise<Restored> {
+  async #run(wish: RestoreWish, usersFrom: AccessSide | undefined): Promise<Restored> {
     const { repository, world } = this;
     const work = async (plan: RestorePlan): Promise<Restored> => {
       const { point } = plan;
-      const chosen = await restoredAccess({ repository, wish }, plan, usersFrom);
+      const chosen = await chooseAccess(repository, wish, plan, usersFrom);
       const state = { backups: readChain(repository, point), revision: point.revision };
       const { last, access } = await replay(state, world.writes);
       return { plan, last, access: chosen === undefined ? access : trueAccessOf(chosen) };
@@ -125,18 +121,9 @@ export class Operator {
   }
 }
 
-/** Reads the command line that a refusal prints for a state. */
-export function wishFor(offer: RestorePlan): RestoreWish {
-  const [, backup, history, revision] = /(?:--backup (\S+)|--history (\S+) --to-revision (\d+))$/.exec(
-    withPointFlags(offer),
-  )!;
-  return backup === undefined ? { history, target: { revision: Number(revision) } } : { target: { backup } };
-}
-
-/** The values of `--users-from` that a refusal prints. */
-export function sidesIn(outcome: Outcome): Side[] {
-  const text = outcome instanceof Error ? outcome.message : "";
-  return (["earlier", "later"] as const).filter((side) => text.includes(`--users-from ${side}`));
+/** The values of `--users-from` that a refusal offers. */
+export function sidesIn(outcome: Outcome): AccessSide[] {
+  return outcome instanceof AccessChoiceError ? outcome.choices.map(({ side }) => side) : [];
 }
 
 export function describe(outcome: Outcome): string {

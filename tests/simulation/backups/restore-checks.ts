@@ -1,44 +1,44 @@
-/** Gives the operator's commands. Each must be exact, a refusal needs a reason, and each choice that it prints must work. */
-import { HistoryChoiceError, PointUnavailableError, type RestoreWish } from "@quorate/backup";
+/** Runs the operator's commands. Each must restore the right data, each refusal needs a reason, and each alternative that a refusal prints must work. */
+import { requestForPlan,  HistoryChoiceError, PointUnavailableError, type RestoreWish  } from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { checkExact } from "./exactness-checks";
 import { isMerged, newestRevisionOf, restorableOf, type TrueBackup } from "./ledger";
-import { describe, Operator, sidesIn, wishFor, type Outcome, type Restored } from "./operator";
+import { describe, Operator, sidesIn, type Outcome, type Restored } from "./operator";
 import type { SiteFacts } from "./participants";
 import { SECOND } from "./times";
 import { Violation } from "./violation";
 
-/** A history of the target, with the backups of the life of which its last one truly is. */
-interface Subject {
+/** A history in the target, with those of its backups that belong to the same timeline as its last backup. */
+interface HistoryUnderTest {
   readonly operator: Operator;
   readonly history: string;
   readonly made: readonly TrueBackup[];
   readonly restorable: readonly TrueBackup[];
 }
 
-/** What a command gave, and the states to which it leads with the choices that it prints. */
-interface Result {
+/** The outcome of a command, and the states that result from the alternatives that it prints. */
+interface CommandResult {
   readonly outcome: Outcome;
   readonly states: readonly Restored[];
 }
 
-/** @param usual Has the agents' target and key. */
+/** @param defaultOperator The operator who has the agents' target and key. */
 export async function checkRestores(
-  usual: Operator,
+  defaultOperator: Operator,
   statuses: ReadonlyMap<SiteFacts, AgentStatus | undefined>,
 ): Promise<void> {
-  const { world } = usual;
+  const { world } = defaultOperator;
   const { ledger, checkPrng: prng } = world;
   if (ledger.backups.size === 0) return;
   const [site, status] = randomPick(prng, [...statuses]);
-  await checkAvailable(usual);
+  await checkAvailable(defaultOperator);
   const isOutdated = world.formerMeans.length > 0 && randomChance(prng, 0.6);
-  const operator = isOutdated ? new Operator(world, randomPick(prng, world.formerMeans)) : usual;
+  const operator = isOutdated ? new Operator(world, randomPick(prng, world.formerMeans)) : defaultOperator;
   if (isOutdated) world.count("a command has an old key or directory");
-  await give(randomChance(prng, 0.7) ? operator.at(site) : operator, { target: "newest" });
+  await runRestore(randomChance(prng, 0.7) ? operator.at(site) : operator, { target: "newest" });
   // `quorate backup verify` reads the newest state of the history that the agent names.
-  const verified = await give(operator.at(site, status), {
+  const verified = await runRestore(operator.at(site, status), {
     target: "newest",
     history: status?.histories?.own,
   });
@@ -50,46 +50,50 @@ export async function checkRestores(
     { revision: manifest.revision },
     { time: timeNear(operator) },
   ]);
-  await give(randomChance(prng, 0.15) ? operator.at(site).listingAnew() : operator.at(site), { target });
+  await runRestore(randomChance(prng, 0.15) ? operator.at(site).listingAnew() : operator.at(site), { target });
   const started = await operator.startWith(id);
   world.count(started instanceof Error ? "an initial backup is refused" : "an initial backup is taken");
   if (!(started instanceof Error))
     await checkExact(operator, { target: "newest" }, started, "an initial backup in place");
 }
 
-/** Gives a command, and then each one that its refusal prints. @throws {Violation} */
-async function give(operator: Operator, wish: RestoreWish, isOffered = false): Promise<Result> {
+/**
+ * Runs a restore command, and then each alternative that its refusal prints.
+ *
+ * @throws {Violation}
+ */
+async function runRestore(operator: Operator, request: RestoreWish, isSuggested = false): Promise<CommandResult> {
   const { world, means } = operator;
-  const outcome = await operator.restore(wish);
+  const outcome = await operator.restore(request);
   if (!(outcome instanceof Error)) {
-    await checkExact(operator, wish, outcome);
+    await checkExact(operator, request, outcome);
     return { outcome, states: [outcome] };
   }
-  if (outcome instanceof HistoryChoiceError && wish.history === undefined) {
+  if (outcome instanceof HistoryChoiceError && request.history === undefined) {
     world.count("a restore asks for the history");
     const history = randomPick(world.checkPrng, outcome.histories).id;
-    const chosen = await give(operator, { ...wish, history });
+    const chosen = await runRestore(operator, { ...request, history });
     if (chosen.outcome instanceof HistoryChoiceError)
-      throw new Violation(`the choice of ${history} for ${JSON.stringify(wish)} ${describe(chosen.outcome)}`);
+      throw new Violation(`the choice of ${history} for ${JSON.stringify(request)} ${describe(chosen.outcome)}`);
     return { outcome, states: [] };
   }
-  // Only reading shows that a backup is rotten, or that it needs a key if none is given.
+  // Only reading shows that a backup has bit rot, or that it needs a key if none is given.
   const mayFail = world.ledger.hasRot(means.target) || means.key?.id !== world.key?.id;
   const states: Restored[] = [];
   for (const side of sidesIn(outcome)) {
     world.count("a restore asks for the users");
-    const chosen = await operator.restore(wish, side);
+    const chosen = await operator.restore(request, side);
     if (!(chosen instanceof Error)) states.push(chosen);
     else if (!mayFail)
-      throw new Violation(`the choice of the ${side} users for ${JSON.stringify(wish)} ${describe(chosen)}`);
+      throw new Violation(`the choice of the ${side} users for ${JSON.stringify(request)} ${describe(chosen)}`);
   }
-  for (const offer of outcome instanceof PointUnavailableError && !isOffered ? outcome.offers : []) {
+  for (const offer of outcome instanceof PointUnavailableError && !isSuggested ? outcome.offers : []) {
     world.count("an earlier state is offered");
-    const chosen = await give(operator, wishFor(offer), true);
+    const chosen = await runRestore(operator, requestForPlan(offer), true);
     const [state] = chosen.states;
     if (state === undefined ? !mayFail : state.last.revision !== offer.point.revision)
       throw new Violation(
-        `the offer ${offer.point.id} for ${JSON.stringify(wish)} ${describe(chosen.outcome)}`,
+        `the offer ${offer.point.id} for ${JSON.stringify(request)} ${describe(chosen.outcome)}`,
       );
     if (state !== undefined) states.push(state);
   }
@@ -109,73 +113,73 @@ function timeNear({ world }: Operator): number {
   return near + randomInteger(prng, -60, 60) * randomPick(prng, [SECOND / 10, SECOND]);
 }
 
-/** With the right key in the right directory, a bad item spoils only what depends on it. */
+/** Checks that, with the right key and directory, a corrupt blob prevents only the restores that depend on it. */
 async function checkAvailable(operator: Operator): Promise<void> {
   const { ledger, checkPrng: prng } = operator.world;
   const { histories } = await operator.repository.list();
   if (histories.length === 0) return;
   const history = randomPick(prng, histories);
   const all = history.made.map(({ id }) => ledger.backups.get(id)!);
-  const made = all.filter(({ state }) => state.life === all.at(-1)!.state.life);
-  const sound = restorableOf(ledger.usable);
-  const subject = { operator, history: history.id, made, restorable: made.filter((one) => sound.has(one)) };
+  const backups = all.filter(({ state }) => state.life === all.at(-1)!.state.life);
+  const allRestorable = restorableOf(ledger.usable);
+  const subject = { operator, history: history.id, made: backups, restorable: backups.filter((backup) => allRestorable.has(backup)) };
   await checkNewest(subject);
   await randomPick(prng, [checkNamed, checkRevision])(subject);
   await checkTime(subject);
 }
 
-function violation(wish: RestoreWish, { outcome }: Result, why: string): Violation {
-  return new Violation(`${why}: a restore of ${JSON.stringify(wish)} ${describe(outcome)}`);
+function violation(request: RestoreWish, { outcome }: CommandResult, reason: string): Violation {
+  return new Violation(`${reason}: a restore of ${JSON.stringify(request)} ${describe(outcome)}`);
 }
 
-async function checkNewest({ operator, history, made, restorable }: Subject): Promise<void> {
+async function checkNewest({ operator, history, made: backups, restorable }: HistoryUnderTest): Promise<void> {
   const { ledger, target } = operator.world;
-  const wish = { target: "newest", history } as const;
-  const result = await give(operator, wish);
+  const request = { target: "newest", history } as const;
+  const result = await runRestore(operator, request);
   if (restorable.length === 0) return;
   const { unfinished, emptyFolders = [] } = await operator.repository.list();
-  const isTidy = ledger.isSound && unfinished.length + emptyFolders.length === 0;
-  if (result.outcome instanceof Error && isTidy && restorable.includes(made.at(-1)!))
-    throw violation(wish, result, "a sound backup is refused");
+  const isTargetClean = ledger.isSound && unfinished.length + emptyFolders.length === 0;
+  if (result.outcome instanceof Error && isTargetClean && restorable.includes(backups.at(-1)!))
+    throw violation(request, result, "a sound backup is refused");
   const last = result.states.at(-1)?.last;
   if (last === undefined && ledger.hasRot(target)) return;
-  if (last === undefined || !made[0]!.state.life.has(last) || last.revision < newestRevisionOf(restorable))
-    throw violation(wish, result, "the newest restorable state is not given or offered");
+  if (last === undefined || !backups[0]!.state.life.has(last) || last.revision < newestRevisionOf(restorable))
+    throw violation(request, result, "the newest restorable state is not given or offered");
 }
 
-async function checkNamed({ operator, restorable }: Subject): Promise<void> {
+async function checkNamed({ operator, restorable }: HistoryUnderTest): Promise<void> {
   const { ledger, checkPrng: prng } = operator.world;
   if (restorable.length === 0) return;
   const backup = randomPick(prng, restorable);
-  const wish = { target: { backup: backup.id } };
-  const result = await give(operator, wish);
+  const request = { target: { backup: backup.id } };
+  const result = await runRestore(operator, request);
   if (result.outcome instanceof Error && !isMerged(backup, ledger.usable))
-    throw violation(wish, result, "a sound backup is refused");
+    throw violation(request, result, "a sound backup is refused");
 }
 
-async function checkRevision({ operator, history, made, restorable }: Subject): Promise<void> {
+async function checkRevision({ operator, history, made: backups, restorable }: HistoryUnderTest): Promise<void> {
   const { world } = operator;
-  const { life, last: newest } = made.at(-1)!.state;
+  const { life, last: newest } = backups.at(-1)!.state;
   const { last } = randomPick(
     world.checkPrng,
     life.ancestry.flatMap(({ log }) => log),
   ).state;
-  const wanted = life.writeAt(Math.min(last.revision, newest.revision));
-  const wish = { target: { revision: wanted.revision }, history };
-  const result = await give(operator, wish);
+  const targetWrite = life.writeAt(Math.min(last.revision, newest.revision));
+  const request = { target: { revision: targetWrite.revision }, history };
+  const result = await runRestore(operator, request);
   if (!(result.outcome instanceof Error)) return world.count("a revision is restored");
-  if (sidesIn(result.outcome).length === 0 && restorable.some(({ state }) => state.last === wanted))
-    throw violation(wish, result, "a sound backup is refused");
+  if (sidesIn(result.outcome).length === 0 && restorable.some(({ state }) => state.last === targetWrite))
+    throw violation(request, result, "a sound backup is refused");
 }
 
-async function checkTime({ operator, history, made, restorable }: Subject): Promise<void> {
+async function checkTime({ operator, history, made: backups, restorable }: HistoryUnderTest): Promise<void> {
   const { world } = operator;
-  const wish = { target: { time: timeNear(operator) }, history };
-  const result = await give(operator, wish);
+  const request = { target: { time: timeNear(operator) }, history };
+  const result = await runRestore(operator, request);
   if (!(result.outcome instanceof Error)) return world.count("a time is restored");
   // Once a clock was set back, nobody can tell which backups are from before a time.
-  const isOrdered = made[0]!.state.life.log.every(({ date }, at, log) => date >= (log[at - 1]?.date ?? 0));
-  const earlier = restorable.filter(({ manifest }) => manifest.createdAt <= wish.target.time);
+  const isOrdered = backups[0]!.state.life.log.every(({ date }, index, log) => date >= (log[index - 1]?.date ?? 0));
+  const earlier = restorable.filter(({ manifest }) => manifest.createdAt <= request.target.time);
   if (world.ledger.isSound && isOrdered && (result.states[0]?.last.revision ?? 0) < newestRevisionOf(earlier))
-    throw violation(wish, result, "the last state before the time is not offered");
+    throw violation(request, result, "the last state before the time is not offered");
 }

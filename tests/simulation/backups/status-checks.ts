@@ -1,7 +1,7 @@
-/** Whenever the status says ok, a restore gives the truth. And a healthy cluster with a healthy target becomes ok. */
-import { HistoryChoiceError, partsOfId, PointUnavailableError } from "@quorate/backup";
+/** Checks that, whenever the status is ok, a restore gives the right data, and that a healthy cluster with a healthy target becomes ok. */
+import { requestForPlan,  HistoryChoiceError, partsOfId, PointUnavailableError  } from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
-import { describe, wishFor, type Operator, type Outcome, type Restored } from "./operator";
+import { describe, type Operator, type Outcome, type Restored } from "./operator";
 import type { Site } from "./site";
 import { newestOf } from "./truth";
 import { Violation } from "./violation";
@@ -9,9 +9,9 @@ import { CALM_MS, NOTICE_MS, SECOND } from "./times";
 import type { World } from "./world";
 
 /** The manual's time for noticing the loss of the leader, or of all members. */
-const BLIND_MS = 10 * SECOND;
-/** An agent asks the members once a second, and waits for their responses. The lag doesn't count a write before that. */
-const SURVEY_MS = 2 * SECOND;
+const LEADER_LOSS_DETECTION_MS = 10 * SECOND;
+/** An agent polls the members once a second, and waits for their responses. A write may be missing from the lag for this long. */
+const POLL_DELAY_MS = 2 * SECOND;
 /** A request that is retried for so long must have been reported. */
 const STALL_MS = 15 * SECOND;
 
@@ -21,13 +21,13 @@ export async function checkStatus(
   status: AgentStatus | undefined,
 ): Promise<void> {
   const { world } = operator;
-  if (status?.loss !== undefined) return beginAnew(world, site);
+  if (status?.loss !== undefined) return requestBeginAnew(world, site);
   const isOk = status !== undefined && status.unconfirmed === undefined && !status.late;
   checkStalls(world, site, status);
   checkRecovery(world, site, status);
   if (!isOk) return;
   const now = world.time.now();
-  if (now - (site.partition?.at ?? now) > BLIND_MS)
+  if (now - (site.partition?.at ?? now) > LEADER_LOSS_DETECTION_MS)
     throw new Violation(`${site.name} is ok, though its agent sees no leader`);
   if (now - (world.target.outage?.at ?? now) > NOTICE_MS)
     throw new Violation(`${site.name} is ok, though the target is dead`);
@@ -35,18 +35,19 @@ export async function checkStatus(
     now - world.damagedAt > NOTICE_MS &&
     (site.lives.length === 1 || now - site.lives.at(-1)!.at > NOTICE_MS)
   )
-    await checkPromise(operator, site, status);
+    await checkOkGuarantee(operator, site, status);
 }
 
-/** The operator does what the status says. */
-function beginAnew(world: World, site: Site): void {
+/** Runs `backup now --begin-anew`, as the status advises after a loss of backups. */
+function requestBeginAnew(world: World, site: Site): void {
   if (world.damagedAt === -Infinity) throw new Violation(`${site.name} misses backups, though none was lost`);
   world.count("the operator begins anew");
   world.disturb();
   site.requestBackup(true, true);
 }
 
-async function checkPromise(operator: Operator, site: Site, status: AgentStatus): Promise<void> {
+/** Checks that a restore has every write that the ok status and its lag guarantee. */
+async function checkOkGuarantee(operator: Operator, site: Site, status: AgentStatus): Promise<void> {
   const { world } = operator;
   const { life, name, partition, lastPartition } = site;
   const { lagMs, histories } = status;
@@ -54,31 +55,31 @@ async function checkPromise(operator: Operator, site: Site, status: AgentStatus)
     throw new Violation(`${name} is ok without a lag or a history`);
   world.count("an ok status is put to the test");
   const now = world.time.now();
-  const blindSince = partition?.at ?? (now - lastPartition.to <= SURVEY_MS ? lastPartition.from : now);
-  const named = await newest(operator, histories.own);
-  const knownLagMs = lagMs + (named instanceof Error ? 0 : hiddenAgeMs(world, site, status, named));
-  const savedUntil = Math.min(now - knownLagMs, Math.max(blindSince, now - BLIND_MS)) - SURVEY_MS;
-  const owed = newestOf(life.state.last, ({ at }) => at < savedUntil);
-  // What a life has begun with is not its write: the lag counts from its start.
-  const isOwed = owed.revision > (life.source?.last.revision ?? 0);
-  if (named instanceof Error || !life.has(named.last) || (isOwed && named.last.revision < owed.revision))
+  const leaderlessSince = partition?.at ?? (now - lastPartition.to <= POLL_DELAY_MS ? lastPartition.from : now);
+  const ownRestore = await restoreNewest(operator, histories.own);
+  const knownLagMs = lagMs + (ownRestore instanceof Error ? 0 : hiddenAgeMs(world, site, status, ownRestore));
+  const savedUntil = Math.min(now - knownLagMs, Math.max(leaderlessSince, now - LEADER_LOSS_DETECTION_MS)) - POLL_DELAY_MS;
+  const requiredWrite = newestOf(life.state.last, ({ at }) => at < savedUntil);
+  // Data that a timeline has inherited don't count as its writes: the lag counts from its start.
+  const isRequired = requiredWrite.revision > (life.source?.last.revision ?? 0);
+  if (ownRestore instanceof Error || !life.has(ownRestore.last) || (isRequired && ownRestore.last.revision < requiredWrite.revision))
     throw new Violation(
-      `${name} is ok up to revision ${owed.revision}, but a restore of ${histories.own} ${describe(named)}`,
+      `${name} is ok up to revision ${requiredWrite.revision}, but a restore of ${histories.own} ${describe(ownRestore)}`,
     );
-  const plain = await newest(operator, undefined);
-  if (plain instanceof HistoryChoiceError || (!(plain instanceof Error) && plain.last === named.last)) return;
+  const defaultRestore = await restoreNewest(operator, undefined);
+  if (defaultRestore instanceof HistoryChoiceError || (!(defaultRestore instanceof Error) && defaultRestore.last === ownRestore.last)) return;
   const contents = await operator.repository.list();
   // Backups of another key may be those of another cluster.
-  if (plain instanceof Error && contents.problems.some(({ unverified }) => unverified)) return;
-  const taken = contents.histories.at(-1)!;
-  const firstAt = Math.min(...taken.made.map(({ id }) => world.ledger.backups.get(id)!.at));
+  if (defaultRestore instanceof Error && contents.problems.some(({ unverified }) => unverified)) return;
+  const newestHistory = contents.histories.at(-1)!;
+  const firstAt = Math.min(...newestHistory.made.map(({ id }) => world.ledger.backups.get(id)!.at));
   world.count("a restore takes a foreign history");
-  if (taken.id === histories.own || (!histories.foreign.includes(taken.id) && now - firstAt > NOTICE_MS))
-    throw new Violation(`${name} is ok and doesn't warn, but a restore without a history ${describe(plain)}`);
+  if (newestHistory.id === histories.own || (!histories.foreign.includes(newestHistory.id) && now - firstAt > NOTICE_MS))
+    throw new Violation(`${name} is ok and doesn't warn, but a restore without a history ${describe(defaultRestore)}`);
 }
 
-/** Nobody can tell whose a lost or unreadable manifest is. If it may be a later one, a restore names it, and only offers the newest state. */
-async function newest(operator: Operator, history: string | undefined): Promise<Outcome> {
+/** Restores the newest state. A lost or unreadable manifest can't be assigned to a history. If it may be a later backup, the restore refuses and only suggests the newest state, and this function follows that suggestion. */
+async function restoreNewest(operator: Operator, history: string | undefined): Promise<Outcome> {
   const outcome = await operator.restore({ target: "newest", history });
   const offer = outcome instanceof PointUnavailableError ? outcome.offers.at(-1) : undefined;
   if (offer === undefined) return outcome;
@@ -92,10 +93,10 @@ async function newest(operator: Operator, history: string | undefined): Promise<
     return time > offer.point.createdAt - SECOND || revision > offer.point.revision;
   };
   const hasEmptyFolder = (contents.emptyFolders ?? []).length > 0;
-  return hasEmptyFolder || unread.some(isInDoubt) ? await operator.restore(wishFor(offer)) : outcome;
+  return hasEmptyFolder || unread.some(isInDoubt) ? await operator.restore(requestForPlan(offer)) : outcome;
 }
 
-/** An agent knows the age of an earlier agent's backup only from its date. So the lag lacks what the clock was set back since. */
+/** Returns the part of a backup's age that the lag omits. An agent knows the age of an earlier agent's backup only from its date, so it misses the time by which the clock has been set back since. */
 function hiddenAgeMs({ ledger }: World, site: Site, { active }: AgentStatus, { plan }: Restored): number {
   const { maker, clockErrorMs } = ledger.backups.get(plan.point.chain.at(-1)!.id)!;
   return maker === active.id ? 0 : Math.max(0, clockErrorMs - site.clockErrorMs);
@@ -117,7 +118,7 @@ function checkRecovery(world: World, site: Site, status: AgentStatus | undefined
   const agents = [...site.agents];
   if (calmMs < CALM_MS || agents.length === 0 || site.partition !== undefined) return;
   if (target.outage !== undefined || target.capacityBytes < Infinity) return;
-  // It refuses a cluster that has begun on an empty disk, and says what to do.
+  // An agent refuses a cluster that has started on an empty disk, and says what to do.
   if (
     agents.some(({ isUnrelated }) => isUnrelated) &&
     status?.lastFailure?.reason.includes("without its data")

@@ -1,27 +1,33 @@
-// Each function returns the step that connects, or `undefined` if the process is connected as it should be.
+// Each function returns the step that connects to the right brokers, or `undefined` if the process is connected to them already.
 import type { Lineage } from "@quorate/lineage";
 import type { Facts, Network } from "../facts";
-import { greeted, safeUrls } from "../observations";
+import { greeted, greetingsQuestion, safeUrls } from "../observations";
 import { lineageOf, mayBeClone, vacatedUrls, type Identity } from "../record";
-import type { Step } from "../step";
+import { ask, type Step } from "../step";
 
-export function connectTo(wanted: Network, present: Network | undefined): Step | undefined {
-  return wanted.brokerCluster === present?.brokerCluster ? undefined : { kind: "connect", network: wanted };
+export function connectTo(target: Network, current: Network | undefined): Step | undefined {
+  return target.brokerCluster === current?.brokerCluster ? undefined : { kind: "connect", network: target };
 }
 
-/** Connects a member that knows its cluster. */
-export function connectAs(facts: Facts, identity: Identity): Step | undefined {
-  const wanted = networkOf(facts, identity);
-  // A possible clone avoids peers that haven't answered. They may answer later, while it waits for a healing.
-  const hasGainedPeer = facts.network?.avoided?.some(
-    (url) => wanted.avoided?.includes(url) === false && wanted.peers.includes(url),
+/** Connects a member that knows its cluster to that cluster's brokers. */
+export function connectAs(input: Facts, identity: Identity): Step | undefined {
+  const target = networkForMember(input, identity);
+  // A possible clone avoids peers that haven't responded. They may respond later, while it waits to be healed, and then it must reconnect.
+  const hasGainedPeer = input.network?.avoided?.some(
+    (url) => target.avoided?.includes(url) === false && target.peers.includes(url),
   );
-  return connectTo(wanted, hasGainedPeer === true ? undefined : facts.network);
+  return connectTo(target, hasGainedPeer === true ? undefined : input.network);
+}
+
+/** Connects a member at a new address. It first finds out who answers, because it must not call its original. */
+export function connectAsPossibleClone(input: Facts, identity: Identity): Step | undefined {
+  if (input.heard.greetings === undefined) return ask(greetingsQuestion(input, identity));
+  return connectAs(input, identity);
 }
 
 /** Connects a member that `--force-new-cluster` gives this new identity. */
-export function connectAsForced(facts: Facts, identity: Identity): Step | undefined {
-  return connectTo(networkOf(facts, identity), facts.network);
+export function connectAsForced(input: Facts, identity: Identity): Step | undefined {
+  return connectTo(networkForMember(input, identity), input.network);
 }
 
 /** Connects a member that takes over from etcd. */
@@ -29,27 +35,27 @@ export function connectForTakeover({ network }: Facts, { cluster, peers }: Ident
   return connectTo({ cluster, brokerCluster: cluster, ancestors: [], peers }, network);
 }
 
-/** Gives the broker of a new member what that has learned from its peers. */
+/** Reconfigures the embedded broker of a new member with what the member has learned from its peers: ancestors, and addresses to avoid. */
 export function updateOwnBroker({ flags, folder, network }: Facts, { ancestors }: Lineage): Step | undefined {
   if (!flags.hasOwnBroker || network === undefined) return undefined;
-  // A member that has found its cluster through a call didn't know the ancestors then. Its broker must tell them to returning members.
+  // A member that found its cluster through an incoming connection didn't know the ancestors then. Its broker must announce them to returning members.
   if (network.ancestors.length === 0 && ancestors.length > 0)
     return { kind: "connect", network: { ...network, ancestors } };
-  // In a clone of a cluster, `member add` prints the addresses of the originals. The broker must stop calling them.
-  const { peers, avoided = [] } = network;
-  const called = [...flags.givenPeers, ...peers].filter((url) => !avoided.includes(url));
-  const originals = vacatedUrls(folder.record.addresses).filter((url) => called.includes(url));
+  // In a clone of a cluster, `member add` prints the addresses of the originals. The broker must stop dialing them.
+  const { peers, avoided: blockedUrls = [] } = network;
+  const dialedUrls = [...flags.givenPeers, ...peers].filter((url) => !blockedUrls.includes(url));
+  const originals = vacatedUrls(folder.record.addresses).filter((url) => dialedUrls.includes(url));
   if (originals.length === 0) return undefined;
-  return { kind: "connect", network: { ...network, avoided: [...avoided, ...originals] } };
+  return { kind: "connect", network: { ...network, avoided: [...blockedUrls, ...originals] } };
 }
 
-function networkOf({ flags, folder: { record }, heard }: Facts, identity: Identity): Network {
+function networkForMember({ flags, folder: { record }, heard: responses }: Facts, identity: Identity): Network {
   const { cluster, clusterId } = identity;
   const { addresses } = record;
   const brokerCluster = flags.brokersOf(cluster, clusterId);
   const peers = [...identity.peers, ...(addresses.formerPeers ?? [])];
   const network = { cluster, brokerCluster, ancestors: lineageOf(record, clusterId).ancestors, peers };
   if (!mayBeClone(addresses)) return network;
-  const safe = safeUrls(identity.peers, greeted(heard.greetings), addresses, brokerCluster);
-  return { ...network, avoided: [...peers, ...vacatedUrls(addresses)].filter((url) => !safe.includes(url)) };
+  const allowedUrls = safeUrls(identity.peers, greeted(responses.greetings), addresses, brokerCluster);
+  return { ...network, avoided: [...peers, ...vacatedUrls(addresses)].filter((url) => !allowedUrls.includes(url)) };
 }

@@ -7,57 +7,60 @@
  * and these are cloned later.
  */
 import { leftUrls, watchedUrls } from "../addresses";
-import { connectAs } from "../brokers";
+import { connectAsPossibleClone } from "../brokers";
 import type { Facts } from "../facts";
-import { greetingsQuestion, lastListenedUrls } from "../observations";
+import { lastListenedUrls } from "../observations";
 import { vacatedUrls, withAddresses, type Identity } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";
 
-/** @returns `undefined` if the member has not moved, or if its move is confirmed and recorded. */
-export function confirmMove(facts: Facts, identity: Identity): Step | undefined {
-  if (!needsConfirmation(facts, identity)) return undefined;
-  const { flags, folder, heard, network } = facts;
-  const from = leftUrls(facts, identity);
+/**
+ * Returns the next step in confirming a move.
+ *
+ * @returns `undefined` if the member has not moved, or if its move is confirmed and recorded.
+ */
+export function confirmMove(input: Facts, identity: Identity): Step | undefined {
+  if (!needsConfirmation(input, identity)) return undefined;
+  const { flags, folder, heard: responses, network } = input;
+  const from = leftUrls(input, identity);
   const isListed = ({ peerUrls }: { readonly peerUrls: readonly string[] }): boolean =>
-    shareAddress(peerUrls, flags.peerUrls);
-  const confirmed = write(withAddresses(folder.record, { own: flags.peerUrls }), { kind: "moved", from });
-  if (flags.movedFrom !== undefined && shareAddress(from, [flags.movedFrom])) return confirmed;
+    haveCommonAddress(peerUrls, flags.peerUrls);
+  const confirmStep = write(withAddresses(folder.record, { own: flags.peerUrls }), { kind: "moved", from });
+  if (flags.movedFrom !== undefined && haveCommonAddress(from, [flags.movedFrom])) return confirmStep;
 
   // If several members move at once, the cluster has no leader to ask. Their own data have the updated list.
   if (network === undefined) {
-    if (heard.voters === undefined) return ask({ about: "voters" });
-    if (heard.voters.some((voter) => voter.name === identity.name && isListed(voter))) return confirmed;
+    if (responses.voters === undefined) return ask({ about: "voters" });
+    if (responses.voters.some((voter) => voter.name === identity.name && isListed(voter))) return confirmStep;
   }
 
   // The list may have been updated while this member was down.
-  if (heard.greetings === undefined) return ask(greetingsQuestion(facts, identity));
-  const connection = connectAs(facts, identity);
+  const connection = connectAsPossibleClone(input, identity);
   if (connection !== undefined) return connection;
-  if (heard.members === undefined) return ask({ about: "members" });
+  if (responses.members === undefined) return ask({ about: "members" });
   const move = { from, movedId: identity.memberId };
-  if (heard.members === "unconfirmed")
-    return facts.elapsedMs < flags.joinWaitMs
+  if (responses.members === "unconfirmed")
+    return input.elapsedMs < flags.joinWaitMs
       ? wait({ kind: "move-unconfirmed", from })
       : refuse({ kind: "move-unconfirmed", ...move });
-  const { clusterId, members } = heard.members;
+  const { clusterId, members } = responses.members;
   const self = members.find(({ id }) => id === identity.memberId);
   const isUpdated = clusterId === identity.clusterId && self !== undefined && isListed(self);
-  return isUpdated ? confirmed : refuse({ kind: "move-unlisted", ...move });
+  return isUpdated ? confirmStep : refuse({ kind: "move-unlisted", ...move });
 }
 
-function needsConfirmation(facts: Facts, identity: Identity): boolean {
-  const { record } = facts.folder;
-  const formerUrls = lastListenedUrls(facts);
-  if (leftUrls(facts, identity).length === 0 || shareAddress(formerUrls, facts.flags.peerUrls)) return false;
-  // The clone of a member that knows no other member meets nobody.
+function needsConfirmation(input: Facts, identity: Identity): boolean {
+  const { record } = input.folder;
+  const formerUrls = lastListenedUrls(input);
+  if (leftUrls(input, identity).length === 0 || haveCommonAddress(formerUrls, input.flags.peerUrls)) return false;
+  // The clone of a member that knows no other member can't collide with anybody.
   const ownUrls = [...formerUrls, ...vacatedUrls(record.addresses)];
   return watchedUrls({ record, members: [] }).some((url) => !ownUrls.includes(url));
 }
 
 /** Whether two lists of URLs have a host and port in common. A member that only turns TLS on has not moved. */
-function shareAddress(some: readonly string[], others: readonly string[]): boolean {
-  const addresses = others.map(withoutScheme);
-  return some.some((url) => addresses.includes(withoutScheme(url)));
+function haveCommonAddress(urls: readonly string[], otherUrls: readonly string[]): boolean {
+  const addresses = otherUrls.map(withoutScheme);
+  return urls.some((url) => addresses.includes(withoutScheme(url)));
 }
 
 function withoutScheme(url: string): string {

@@ -5,6 +5,7 @@ import {
   BackupKey,
   BackupRepository,
   clustersIn,
+  isExpectedBackupError,
   openBlobStore,
   type BlobStore,
   type RememberedBackup,
@@ -99,35 +100,13 @@ function findTargetOrSuggestFrom(flags: OutputFlags): ReturnType<typeof findTarg
   });
 }
 
-/** Codes of errors that are shown without a stack. */
-const EXPECTED_ERROR_CODES: readonly unknown[] = [
-  "backup-damaged",
-  "backup-encryption-needed",
-  "backup-format",
-  "backup-key",
-  "backup-unreadable",
-  "key-file",
-  "no-such-backup",
-  "blob-store",
-  "backup-aborted",
-  "backup-source",
-  "hash-mismatch",
-  "replay-mismatch",
-  "restore",
-];
-
-/** Returns true for a backup error whose message is enough for the user, so that no stack trace is shown. */
-export function isExpected(error: unknown): error is Error {
-  return error instanceof Error && "code" in error && EXPECTED_ERROR_CODES.includes(error.code);
-}
-
 /** Runs `action`, and turns expected backup errors into a `CommandError`. */
 export async function explained(action: () => Promise<void>): Promise<void> {
   try {
     await action();
   } catch (thrown) {
     const error = asError(thrown);
-    if (isExpected(error)) throw new CommandError(`${error.message}.`, 1, { cause: error });
+    if (isExpectedBackupError(error)) throw new CommandError(`${error.message}.`, 1, { cause: error });
     throw thrown;
   }
 }

@@ -7,6 +7,7 @@ import {
   type BackupRepository,
   type Manifest,
   type RestorePlan,
+  isExpectedBackupError,
 } from "@quorate/backup";
 import { sizeText } from "@quorate/inspection";
 import { scratchHash } from "@quorate/restore";
@@ -17,7 +18,7 @@ import { repeatedCommand } from "../../terminal/repeated-command";
 import { expectBulkData } from "../bulk-data";
 import { findPoint } from "../restore/restore-point";
 import { RowProgress } from "../restore/row-progress";
-import { isExpected, type TargetKnowledge } from "./target-access";
+import { type TargetKnowledge } from "./target-access";
 
 /** Some backups are corrupt or unreadable. */
 export class UnusableBackupsError extends CommandError {}
@@ -105,7 +106,7 @@ async function verifyAllChecksums(repository: BackupRepository): Promise<void> {
     } catch (error) {
       // The agent has merged this backup into another one, and has checked both while doing so.
       if (error instanceof BackupRemovedError) continue;
-      if (!isExpected(error)) throw error;
+      if (!isExpectedBackupError(error)) throw error;
       bad.add(manifest);
       process.stderr.write(textLine(error.message));
     }

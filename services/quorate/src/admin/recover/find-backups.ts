@@ -7,6 +7,7 @@ import {
   NoSuchBackupError,
   PointUnavailableError,
   readEnd,
+  toRememberedBackups,
   type History,
   type Manifest,
 } from "@quorate/backup";
@@ -16,7 +17,6 @@ import type { ClusterIdentity } from "@quorate/lineage";
 import { anchorOf, dataPlaceAt } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
 import { CommandError } from "../../terminal/command-error";
-import { rememberedOf } from "../restore/remembered-backups";
 import { addressOf } from "../../connection/s3-settings";
 import { membershipIn, termIn } from "../restore/former-members";
 import { withPointFlags } from "../restore/refusal";
@@ -106,7 +106,7 @@ async function findBackupsInTarget(
   const choice = {
     from: target.target,
     s3Files: target.s3Files,
-    remembered: rememberedOf(target),
+    remembered: toRememberedBackups(target),
     ...(clusterOf && { clusterOf }),
     ...(history && { history }),
     ...(backup && { backup }),

@@ -1,5 +1,5 @@
 /** Turns the restore planner's refusal into a message that has the command line for each alternative. */
-import { HistoryChoiceError, partsOfId, PointUnavailableError, type RestorePlan } from "@quorate/backup";
+import { HistoryChoiceError, PointUnavailableError, requestForPlan, type RestorePlan } from "@quorate/backup";
 import { CommandError } from "../../terminal/command-error";
 import { repeatedCommand } from "../../terminal/repeated-command";
 import { timeText } from "../../terminal/time-text";
@@ -36,11 +36,11 @@ export function commandWith(dropped: readonly string[], added: readonly string[]
 }
 
 /** Returns the current command line with the flags that select a restore point. For `restore`, `recover`, and `undelete` without `--as-of`. */
-export function withPointFlags({ point: { id, revision }, history }: RestorePlan): string {
-  const isEndOfBackup = partsOfId(id)?.revision === revision;
+export function withPointFlags(plan: RestorePlan): string {
+  const { history, target } = requestForPlan(plan);
   return commandWith(
     POINT_FLAGS,
-    isEndOfBackup ? ["--backup", id] : ["--history", history.id, "--to-revision", `${revision}`],
+    history === undefined ? ["--backup", target.backup] : ["--history", history, "--to-revision", `${target.revision}`],
   );
 }
 

@@ -1,0 +1,12 @@
+import { partsOfId } from "./manifest";
+import type { RestorePlan } from "./restore-plan";
+
+type ExactRequest =
+  | { readonly history?: undefined; readonly target: { readonly backup: string } }
+  | { readonly history: string; readonly target: { readonly revision: number } };
+
+/** Returns the request that selects exactly the state of a plan. A refusal offers such requests as alternatives. */
+export function requestForPlan({ point: { id, revision }, history }: RestorePlan): ExactRequest {
+  const isEndOfBackup = partsOfId(id)?.revision === revision;
+  return isEndOfBackup ? { target: { backup: id } } : { history: history.id, target: { revision } };
+}
