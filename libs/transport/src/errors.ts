@@ -3,8 +3,8 @@ export class NotConnectedError extends Error {
   override readonly name = "NotConnectedError";
   readonly code = "not-connected";
 
-  constructor(what: string, options?: { readonly cause?: unknown }) {
-    super(`Cannot ${what}: not connected to the broker`, options);
+  constructor(action: string, options?: { readonly cause?: unknown }) {
+    super(`Cannot ${action}: not connected to the broker`, options);
   }
 }
 
@@ -13,8 +13,8 @@ export class TransportClosedError extends Error {
   override readonly name = "TransportClosedError";
   readonly code = "transport-closed";
 
-  constructor(what: string, options?: { readonly cause?: unknown }) {
-    super(`Cannot ${what}: the transport is closed`, options);
+  constructor(action: string, options?: { readonly cause?: unknown }) {
+    super(`Cannot ${action}: the transport is closed`, options);
   }
 }
 

@@ -21,25 +21,19 @@ export function headerBytesOf(headers: Headers | undefined): number {
   );
 }
 
-const HEADER = "Quorate-Takes-Parts";
+const TAKES_PARTS_HEADER = "Quorate-Takes-Parts";
 
-/** The header of a request whose sender joins answers in parts. */
-export const TAKES_PARTS: Headers = { [HEADER]: "true" };
+/** The header of a request whose sender can reassemble a fragmented response. */
+export const TAKES_PARTS: Headers = { [TAKES_PARTS_HEADER]: "true" };
 
-/**
- * The reply subject of a request by {@link TransportCore}: an inbox with an id of 22 characters, `r`, and the number of
- * the request. A service has a tag before its id. Other NATS clients have such an id, or one for each request, in the last two places.
- */
+/** Matches the reply subject of a request by {@link TransportCore}: an inbox with an id of 22 characters, `r`, and the number of the request. A service has a tag before its id. Other NATS clients have such an id, or one for each request, in the last two tokens. */
 const REPLY_OF_TRANSPORT = /\.(?:service-)?[0-9A-Z]{22}\.r\.[0-9a-z]{1,11}$/;
 
-/**
- * True if the sender of `request` joins a response in parts. To any other client, each part would look like a whole
- * response. The client library of 0.4.0 opens watches without the header, so the reply subject of its transport counts too.
- */
+/** True if the sender of a request can reassemble a fragmented response. To any other client, each part would look like a complete response. The client library of 0.4.0 opens watches without the header, so the reply subject of its transport counts too. */
 export function takesParts({ reply, headers }: Pick<InboundMessage, "reply" | "headers">): boolean {
   return (
     (reply !== undefined && REPLY_OF_TRANSPORT.test(reply)) ||
-    headerOf(headers, HEADER.toLowerCase()) === "true"
+    headerOf(headers, TAKES_PARTS_HEADER.toLowerCase()) === "true"
   );
 }
 
@@ -56,31 +50,31 @@ export interface ServiceError {
   readonly details?: string | undefined;
 }
 
-/** The refusal of a request for which there is no memory. It has etcd's words, and gRPC's code RESOURCE_EXHAUSTED. */
+/** The error for a request for which there is no memory. It has etcd's message, and gRPC's code RESOURCE_EXHAUSTED. */
 export const NO_ROOM: ServiceError = {
   code: 8,
   message: "etcdserver: too many requests",
   name: "too-many-requests",
 };
 
-/** The first two are those of NATS's framework for services. */
+/** The headers of an error response. The first two are those of NATS's framework for services. */
 const ERROR_CODE = "Nats-Service-Error-Code";
 const ERROR_TEXT = "Nats-Service-Error";
 const OUTCOME = "Quorate-Outcome";
-const NAME = "Quorate-Error";
-const DETAILS = "Quorate-Error-Details";
+const ERROR_NAME = "Quorate-Error";
+const ERROR_DETAILS = "Quorate-Error-Details";
 
 export function serviceErrorHeaders({ code, message, unknownOutcome, name, details }: ServiceError): Headers {
   return {
     [ERROR_CODE]: `${code}`,
     [ERROR_TEXT]: message,
     ...(unknownOutcome && { [OUTCOME]: "unknown" }),
-    ...(name && { [NAME]: name }),
-    ...(details && { [DETAILS]: details }),
+    ...(name && { [ERROR_NAME]: name }),
+    ...(details && { [ERROR_DETAILS]: details }),
   };
 }
 
-/** Returns `undefined` for the headers of a success. */
+/** Reads the error from the headers of a response. Returns `undefined` for a success. */
 export function serviceErrorOf(
   headers: Headers | undefined,
 ): (ServiceError & { readonly unknownOutcome: boolean }) | undefined {
@@ -90,7 +84,7 @@ export function serviceErrorOf(
     code: Number(code),
     message: headers![ERROR_TEXT] ?? "",
     unknownOutcome: headers![OUTCOME] === "unknown",
-    ...(headers![NAME] && { name: headers![NAME] }),
-    ...(headers![DETAILS] && { details: headers![DETAILS] }),
+    ...(headers![ERROR_NAME] && { name: headers![ERROR_NAME] }),
+    ...(headers![ERROR_DETAILS] && { details: headers![ERROR_DETAILS] }),
   };
 }

@@ -17,7 +17,7 @@ export interface ProcessExchangeOptions {
   readonly isOwn: (subject: string) => boolean;
 }
 
-/** `undefined`: it was unsubscribed or replaced. */
+/** A receiver in this process. Its `receive` is `undefined` once it was unsubscribed or replaced. */
 interface Registration {
   receive: LinkReceiver | undefined;
 }
@@ -29,8 +29,8 @@ interface Registration {
  * A service that has lost the broker can't send here either. So it is either connected to all others or to none.
  */
 export class ProcessExchange implements ShortWay {
-  readonly #own = new Map<string, Registration>();
-  /** By inbox: the subject without its last two tokens. */
+  readonly #localSubjects = new Map<string, Registration>();
+  /** The receivers of inboxes. The key is the subject without its last two tokens. */
   readonly #inboxes = new Map<string, Registration>();
   /** Messages that the scheduler's next turn delivers, in this order. */
   #pending: { readonly registration: Registration; readonly message: LinkMessage }[] = [];
@@ -46,7 +46,7 @@ export class ProcessExchange implements ShortWay {
 
   /** @returns `undefined` if this subject must use the broker. */
   registerOwn(subject: string, receive: LinkReceiver): Subscription | undefined {
-    return this.options.isOwn(subject) ? register(this.#own, subject, receive) : undefined;
+    return this.options.isOwn(subject) ? register(this.#localSubjects, subject, receive) : undefined;
   }
 
   registerInbox(inbox: string, receive: LinkReceiver): Subscription {
@@ -55,8 +55,8 @@ export class ProcessExchange implements ShortWay {
 
   /** Returns the receiver of the subject, if it is in this process. */
   find(subject: string): Registration | undefined {
-    const own = this.#own.get(subject);
-    if (own !== undefined) return own;
+    const local = this.#localSubjects.get(subject);
+    if (local !== undefined) return local;
     // A process has few inboxes. Comparing them costs less than cutting one from the subject.
     for (const inbox of this.#inboxes.keys())
       if (subject.startsWith(inbox) && inboxOf(subject).length === inbox.length)
@@ -64,13 +64,13 @@ export class ProcessExchange implements ShortWay {
     return undefined;
   }
 
-  /** Keeps the payload. */
+  /** Queues a message for delivery. The payload is not copied. */
   deliver(registration: Registration, message: LinkMessage): void {
-    if (this.#pending.length === 0) this.dependencies.scheduler.post(this.#handOver);
+    if (this.#pending.length === 0) this.dependencies.scheduler.post(this.#deliverPending);
     this.#pending.push({ registration, message });
   }
 
-  readonly #handOver = (): void => {
+  readonly #deliverPending = (): void => {
     const waiting = this.#pending;
     this.#pending = [];
     for (const { registration, message } of waiting)
@@ -119,10 +119,10 @@ class ColocatedLink extends LinkLayer implements BrokerLink {
     if (!this.link.connected) return false;
     const receiver = this.exchange.find(subject);
     if (receiver === undefined) return this.link.send(subject, payload, reply, headers);
-    const kept = lasting ? payload : copyOf(payload);
+    const stablePayload = lasting ? payload : copyOf(payload);
     this.exchange.deliver(receiver, {
       subject,
-      payload: kept,
+      payload: stablePayload,
       reply,
       headers,
       noResponders: false,

@@ -1,15 +1,15 @@
 const DOT = 46;
 const STAR = 42;
-const TAIL = 62;
+const GREATER_THAN = 62;
 
 /** True if `pattern` has wildcards, so that comparing for equality isn't enough. */
 export function hasWildcard(pattern: string): boolean {
   return pattern.split(".").some((token) => token === "*" || token === ">");
 }
 
-/** The maximum size of the rest of a protocol line. The broker limits a line to 4096 bytes. */
-const LINE_REST_BYTES = 96;
-const SUBJECTS_BYTES_MAX = 4096 - LINE_REST_BYTES;
+/** The maximum size of a protocol line without its subjects. The broker limits a line to 4096 bytes. */
+const LINE_OVERHEAD_BYTES = 96;
+const SUBJECTS_BYTES_MAX = 4096 - LINE_OVERHEAD_BYTES;
 const MALFORMED = /[\s\0]|^\.|\.\.|\.$/;
 
 /**
@@ -31,29 +31,29 @@ export function isSendable(subject: string, reply = ""): boolean {
  * more. Allocates nothing, because it runs for each message and wildcard subscription.
  */
 export function subjectMatches(pattern: string, subject: string): boolean {
-  let inPattern = 0;
-  let inSubject = 0;
-  while (inPattern < pattern.length) {
-    if (inSubject >= subject.length) return false;
-    const wildcard = tokenEnd(pattern, inPattern) === inPattern + 1 ? pattern.charCodeAt(inPattern) : 0;
-    if (wildcard === TAIL) return true;
-    const subjectEnd = tokenEnd(subject, inSubject);
+  let patternIndex = 0;
+  let subjectIndex = 0;
+  while (patternIndex < pattern.length) {
+    if (subjectIndex >= subject.length) return false;
+    const wildcard = tokenEnd(pattern, patternIndex) === patternIndex + 1 ? pattern.charCodeAt(patternIndex) : 0;
+    if (wildcard === GREATER_THAN) return true;
+    const subjectEnd = tokenEnd(subject, subjectIndex);
     if (wildcard === STAR) {
-      inPattern += 1;
-      inSubject = subjectEnd;
+      patternIndex += 1;
+      subjectIndex = subjectEnd;
     } else {
-      while (inSubject < subjectEnd) {
-        if (pattern.charCodeAt(inPattern) !== subject.charCodeAt(inSubject)) return false;
-        inPattern += 1;
-        inSubject += 1;
+      while (subjectIndex < subjectEnd) {
+        if (pattern.charCodeAt(patternIndex) !== subject.charCodeAt(subjectIndex)) return false;
+        patternIndex += 1;
+        subjectIndex += 1;
       }
     }
     // Both are at the end of a token. They can only match if both or neither have another one.
-    const patternGoesOn = inPattern < pattern.length;
-    if (patternGoesOn && pattern.charCodeAt(inPattern) !== DOT) return false;
-    if (patternGoesOn !== inSubject < subject.length) return false;
-    inPattern += 1;
-    inSubject += 1;
+    const patternGoesOn = patternIndex < pattern.length;
+    if (patternGoesOn && pattern.charCodeAt(patternIndex) !== DOT) return false;
+    if (patternGoesOn !== subjectIndex < subject.length) return false;
+    patternIndex += 1;
+    subjectIndex += 1;
   }
   return true;
 }

@@ -6,11 +6,11 @@ import { copyOf, type ByteArena, type ByteSource, type Parcel } from "@quorate/b
  */
 export interface Transport extends AsyncDisposable {
   readonly status: TransportStatus;
-  /** The largest message in bytes, headers included, that the broker carries in one piece. `undefined`: unknown. */
+  /** The largest message in bytes, headers included, that the broker carries without fragmentation. `undefined` if it is unknown. */
   readonly wholeBytesMax?: number | undefined;
-  /** The broker of the last connection. */
+  /** Describes the broker of the latest connection. */
   broker?(): { readonly name: string; readonly version: string; readonly address: string } | undefined;
-  /** The prefix of the subjects on which the broker lets this client receive. It may be another after a reconnect. */
+  /** The prefix of the subjects on which the broker lets this client receive. It may change after a reconnect. */
   inboxPrefix?(): string;
   /** The listener is called on each change, in order. */
   onStatus(listener: (status: TransportStatus) => void): Subscription;
@@ -59,7 +59,7 @@ export interface Transport extends AsyncDisposable {
 
   /**
    * Sends a request. Calls back exactly once, and never before this returns, with the first response or the reason why
-   * there is none. Large requests and answers are fragmented, and this also works with queue groups. (A large
+   * there is none. Large requests and responses are fragmented, and this also works with queue groups. (A large
    * `publish` only reaches plain subscriptions.)
    *
    * @throws {MessageTooLargeError} The request is above `MESSAGE_BYTES_MAX`.
@@ -97,13 +97,17 @@ export interface Transport extends AsyncDisposable {
 /** A response that is never in memory as a whole. */
 export interface AnswerStream {
   readonly length: number;
-  /** Reads the next piece, which must not change any more. @param done Called possibly at once, and never if the rest is lost. */
+  /**
+   * Reads the next chunk, which must not change any more.
+   *
+   * @param done Gets the chunk, possibly at once. It is never called if the rest of the response is lost.
+   */
   next(done: (piece: Uint8Array) => void): void;
   /** Idempotent. */
   close(): void;
 }
 
-/** "closed" is final. */
+/** The state of the connection to the broker. "closed" is final. */
 export type TransportStatus = "connected" | "disconnected" | "closed";
 
 export interface Subscription {
@@ -112,7 +116,7 @@ export interface Subscription {
 }
 
 export interface Inbox extends Subscription {
-  /** It may be another after a reconnect. */
+  /** The inbox's subject. It may change after a reconnect. */
   readonly subject: string;
 }
 
@@ -121,10 +125,7 @@ export type Headers = Readonly<Record<string, string>>;
 export interface PublishOptions {
   readonly reply?: string;
   readonly headers?: Headers | undefined;
-  /**
-   * True: the message is sent in one piece or not at all, because its receiver can't join parts. It may then have up to
-   * {@link Transport.wholeBytesMax} bytes. See `takesParts`.
-   */
+  /** If true, the message is never fragmented, because its receiver can't reassemble parts. It may then have up to {@link Transport.wholeBytesMax} bytes, and a larger one is not sent. See `takesParts`. */
   readonly whole?: boolean;
   /** True: `payload` never changes, also after the call. A receiver in this process then gets it without a copy. */
   readonly lasting?: boolean;
@@ -137,17 +138,17 @@ export interface SubscribeOptions {
 }
 
 /**
- * What an instance of a service tells its clients.
+ * The state that an instance of a service reports to its clients.
  *
- * - "ready": stay here.
+ * - "ready": clients should stay with this instance.
  * - "spread": it works, but has limits of its own, so the other instances should get their share of each client's requests.
  * - "unready": it runs, but lacks what most requests need. Any other instance is better.
  */
 export type InstanceState = "ready" | "spread" | "unready";
 
-/** Lets clients reach this instance of a service past its queue group. See `InstanceSubjects`. */
+/** Lets clients address this instance of a service directly, instead of through its queue group. See `InstanceSubjects`. */
 export interface InstanceOptions {
-  /** The subjects of the group for which it works. They have no wildcards. */
+  /** The subjects of the queue group for which the instance can be addressed directly. They have no wildcards. */
   readonly subjects: readonly string[];
   readonly state: () => InstanceState;
   /** Called for each request whose sender has left the choice of the instance to the broker. */
@@ -175,7 +176,7 @@ export interface RequestOptions {
   readonly lasting?: boolean;
 }
 
-/** `brokerError`: the last error that the broker has reported on the connection. It may be the cause. */
+/** The result of a request. `brokerError` is the last error that the broker has reported on the connection, which may be the cause of a failure. */
 export type RequestResult =
   /** `payload` is borrowed and valid until the callback returns. */
   | {
@@ -227,7 +228,7 @@ export interface ServiceEndpoint {
   readonly metadata?: Readonly<Record<string, string>>;
   /** True while clients that are connected to this process may bypass the queue group. Default: never. */
   readonly takesOwnClients?: (() => boolean) | undefined;
-  /** The same for their requests that need no quorum, such as serializable reads. */
+  /** Like `takesOwnClients`, but only for requests that need no quorum, such as serializable reads. */
   readonly takesOwnReads?: (() => boolean) | undefined;
   readonly instance?: InstanceOptions | undefined;
   /** @param failed Counts a failed request in the statistics of discovery. `why` is shown there as the last error. */

@@ -5,14 +5,11 @@ interface InTransit {
   readonly deliver: () => void;
 }
 
-/**
- * One direction between two connections. Messages arrive in order whatever their delays are, each in a turn of its
- * own.
- */
+/** An ordered queue of messages in transit, for one direction between two connections. Messages arrive in order whatever their delays are, each in a scheduler task of its own. */
 export class Lane {
   readonly #inTransit = new Deque<InTransit>();
   #lastArrival = 0;
-  #waiting = false;
+  #isScheduled = false;
 
   constructor(
     private readonly clock: Clock,
@@ -22,22 +19,22 @@ export class Lane {
   send(delayMs: number, deliver: () => void): void {
     this.#lastArrival = Math.max(this.#lastArrival, this.clock.now() + delayMs);
     this.#inTransit.push({ arrivesAt: this.#lastArrival, deliver });
-    this.#wait();
+    this.#scheduleNext();
   }
 
-  #wait(): void {
+  #scheduleNext(): void {
     const first = this.#inTransit.peek();
-    if (first === undefined || this.#waiting) return;
-    this.#waiting = true;
+    if (first === undefined || this.#isScheduled) return;
+    this.#isScheduled = true;
     const delayMs = first.arrivesAt - this.clock.now();
     if (delayMs <= 0) this.scheduler.post(this.#arrive);
     else this.clock.setTimer(delayMs, this.#arrive);
   }
 
   readonly #arrive = (): void => {
-    this.#waiting = false;
+    this.#isScheduled = false;
     const arrived = this.#inTransit.shift();
-    this.#wait(); // first, so that an exception in a handler does not stop the lane
+    this.#scheduleNext(); // first, so that an exception in a handler does not stop the queue
     arrived?.deliver();
   };
 }
@@ -45,10 +42,7 @@ export class Lane {
 const POISON = 0xdd;
 const MARGIN_BYTES = 16;
 
-/**
- * Lends bytes as a client library does: as a view into a larger buffer that is overwritten afterwards. Code that keeps
- * the view, uses its whole `buffer`, or writes past its end gets wrong bytes in tests instead of working by luck.
- */
+/** Passes bytes as a client library does: as a view into a larger buffer that is overwritten afterwards. Code that keeps the view, uses its whole `buffer`, or writes past its end gets wrong bytes in tests instead of working by luck. */
 export class LentBuffer {
   #memory = new Uint8Array(4096).fill(POISON);
 

@@ -13,19 +13,16 @@ export interface MemoryChannelsDependencies {
   readonly lent: LentBuffer;
 }
 
-interface Expected {
+interface ExpectedChannel {
   readonly key: Uint8Array;
   readonly accepted: (channel: PeerChannel) => void;
 }
 
-/**
- * Direct connections in memory. They have the delays and cuts of the network between the same names. A cut connection is
- * dead for good, and neither side is told. `breakChance` ends a connection with notice to both sides.
- */
+/** Direct connections in memory. They have the delays and partitions of the network between the same names. A connection that a partition hits is dead for good, and neither side is notified. `breakChance` closes a connection and notifies both sides. */
 export class MemoryChannels {
-  /** By name, then by the id of the secret. */
-  readonly #expected = new Map<string, Map<string, Expected>>();
-  readonly #ends = new Set<MemoryChannel>();
+  /** The channels that are expected, by the name of their process, and then by the id of their secret. */
+  readonly #expected = new Map<string, Map<string, ExpectedChannel>>();
+  readonly #endpoints = new Set<MemoryChannel>();
 
   constructor(private readonly dependencies: MemoryChannelsDependencies) {}
 
@@ -35,12 +32,12 @@ export class MemoryChannels {
       addresses: [name],
       reachableAt: () => {},
       expect: ({ id, key }, accepted) => {
-        const expected = this.#expected.get(name) ?? new Map<string, Expected>();
+        const expected = this.#expected.get(name) ?? new Map<string, ExpectedChannel>();
         this.#expected.set(name, expected.set(id, { key, accepted }));
         return { cancel: () => void expected.delete(id) };
       },
       dial: ([to = ""], secret, done) => {
-        this.#later(name, to, () => this.#connect(name, to, secret, done));
+        this.#afterDelay(name, to, () => this.#connect(name, to, secret, done));
       },
     };
   }
@@ -48,7 +45,7 @@ export class MemoryChannels {
   /** Ends the channels of `name` like a crash of its process: only the other sides are told. */
   crash(name: string): void {
     this.#expected.delete(name);
-    for (const end of [...this.#ends]) if (end.name === name) end.close();
+    for (const end of [...this.#endpoints]) if (end.name === name) end.close();
   }
 
   #connect(
@@ -60,17 +57,17 @@ export class MemoryChannels {
     const expected = this.#expected.get(to)?.get(id);
     const isKnown = expected !== undefined && Buffer.from(expected.key).equals(key);
     if (!isKnown || this.dependencies.faults.isCut(from, to)) return done(undefined);
-    const forget = (end: MemoryChannel): void => void this.#ends.delete(end);
-    const near = new MemoryChannel(from, this.dependencies, forget);
-    const far = new MemoryChannel(to, this.dependencies, forget);
-    near.other = far;
-    far.other = near;
-    this.#ends.add(near).add(far);
-    this.#later(to, from, () => done(near)); // before anything that the other side sends
-    expected.accepted(far);
+    const forget = (end: MemoryChannel): void => void this.#endpoints.delete(end);
+    const dialingEnd = new MemoryChannel(from, this.dependencies, forget);
+    const acceptingEnd = new MemoryChannel(to, this.dependencies, forget);
+    dialingEnd.other = acceptingEnd;
+    acceptingEnd.other = dialingEnd;
+    this.#endpoints.add(dialingEnd).add(acceptingEnd);
+    this.#afterDelay(to, from, () => done(dialingEnd)); // before anything that the other side sends
+    expected.accepted(acceptingEnd);
   }
 
-  #later(from: string, to: string, task: () => void): void {
+  #afterDelay(from: string, to: string, task: () => void): void {
     this.dependencies.clock.setTimer(this.dependencies.faults.faultsOf(from, to).delayMs.min, task);
   }
 }
@@ -78,7 +75,7 @@ export class MemoryChannels {
 class MemoryChannel implements PeerChannel {
   readonly isFull = false;
   other!: MemoryChannel;
-  readonly #lane: Lane;
+  readonly #transit: Lane;
   #receive: LinkReceiver = () => {};
   #ended: () => void = () => {};
   #isOver = false;
@@ -89,7 +86,7 @@ class MemoryChannel implements PeerChannel {
     private readonly dependencies: MemoryChannelsDependencies,
     private readonly forget: (end: MemoryChannel) => void,
   ) {
-    this.#lane = new Lane(dependencies.clock, dependencies.scheduler);
+    this.#transit = new Lane(dependencies.clock, dependencies.scheduler);
   }
 
   attach(receive: LinkReceiver, ended: () => void): void {
@@ -98,7 +95,7 @@ class MemoryChannel implements PeerChannel {
   }
 
   send(subject: string, payload: Uint8Array, reply: string | undefined, headers: Headers | undefined): void {
-    const { faults, prng, lent } = this.dependencies;
+    const { faults, prng, lent: poisonedBuffer } = this.dependencies;
     const { breakChance } = faults.faultsOf(this.name, this.other.name);
     if (breakChance > 0 && randomChance(prng, breakChance)) {
       this.close();
@@ -106,7 +103,7 @@ class MemoryChannel implements PeerChannel {
     }
     const copy = copyOf(payload);
     this.#transmit((to) => {
-      lent.lend(copy, (view) => to.#receive({ subject, payload: view, reply, headers, noResponders: false }));
+      poisonedBuffer.lend(copy, (view) => to.#receive({ subject, payload: view, reply, headers, noResponders: false }));
     });
   }
 
@@ -131,7 +128,7 @@ class MemoryChannel implements PeerChannel {
     const { min, max } = faults.faultsOf(name, other.name).delayMs;
     const clogMs = Math.max(0, faults.clogUntil(name, other.name) - clock.now());
     const delayMs = min + (max > min ? randomInteger(prng, 0, Math.round((max - min) * 1000)) / 1000 : 0);
-    this.#lane.send(clogMs + delayMs, () => {
+    this.#transit.send(clogMs + delayMs, () => {
       this.#isDead ||= faults.isCut(name, other.name);
       if (!this.#isDead && !other.#isOver) deliver(other);
     });

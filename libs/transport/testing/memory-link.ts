@@ -30,12 +30,12 @@ export class MemoryLink implements BrokerLink {
   readonly inbox: string;
   readonly messageBytesMax = MESSAGE_BYTES_MAX;
   readonly #entries = new Set<TableEntry<MemoryLink>>();
-  readonly #madeAt = new WeakMap<TableEntry<MemoryLink>, number>();
+  readonly #createdAt = new WeakMap<TableEntry<MemoryLink>, number>();
   #statusChanged: (status: TransportStatus) => void = () => {};
   #status: TransportStatus = "connected";
   #connection = 0;
   /** Messages of the last connection survive its end if they reached the broker by this time. */
-  #outlivedUntil = -Infinity;
+  #survivalCutoff = -Infinity;
   #connectedAt: number;
 
   constructor(
@@ -66,12 +66,12 @@ export class MemoryLink implements BrokerLink {
    */
   hasLost(sentOn: number, reachesAt: number): boolean {
     if (sentOn === this.#connection) return false;
-    return sentOn < this.#connection - 1 || reachesAt > this.#outlivedUntil;
+    return sentOn < this.#connection - 1 || reachesAt > this.#survivalCutoff;
   }
 
   /** The time from which a subscription is active, in milliseconds: its creation or the last reconnect. */
   subscribedAt(entry: TableEntry<MemoryLink>): number {
-    return Math.max(this.#connectedAt, this.#madeAt.get(entry) ?? 0);
+    return Math.max(this.#connectedAt, this.#createdAt.get(entry) ?? 0);
   }
 
   attach(statusChanged: (status: TransportStatus) => void): void {
@@ -93,7 +93,7 @@ export class MemoryLink implements BrokerLink {
     if (this.#status === "closed") throw new TransportClosedError(`subscribe to ${subject}`);
     const entry: TableEntry<MemoryLink> = { client: this, subject, queue, receive };
     this.#entries.add(entry);
-    this.#madeAt.set(entry, this.broker.clock.now());
+    this.#createdAt.set(entry, this.broker.clock.now());
     this.broker.subscriptions.add(entry);
     return {
       unsubscribe: () => {
@@ -135,7 +135,7 @@ export class MemoryLink implements BrokerLink {
   disconnect(): void {
     if (this.#status !== "connected") return;
     this.#status = "disconnected";
-    this.#ended();
+    this.#recordConnectionLoss();
     this.#statusChanged("disconnected");
   }
 
@@ -148,13 +148,13 @@ export class MemoryLink implements BrokerLink {
 
   /** Ends the connection like a crash of its process: it sends and receives nothing more, and makes no callbacks. */
   crash(): void {
-    this.#ended();
+    this.#recordConnectionLoss();
     this.#end();
   }
 
-  #ended(): void {
+  #recordConnectionLoss(): void {
     this.#connection += 1;
-    this.#outlivedUntil = this.broker.outlives() ? this.broker.clock.now() : -Infinity;
+    this.#survivalCutoff = this.broker.outlives() ? this.broker.clock.now() : -Infinity;
   }
 
   #end(): void {

@@ -19,7 +19,7 @@ import { SubscriptionTable, type TableEntry } from "./subscription-table";
 
 export interface MemoryNetworkOptions extends TransportCoreOptions {
   /**
-   * The faults at the start and after `heal`. Default: none, so messages arrive without delay, each in a turn of its
+   * The faults at the start and after `heal`. Default: none, so messages arrive without delay, each in a scheduler task of its
    * own.
    */
   readonly faults?: Partial<NetworkFaults>;
@@ -40,19 +40,16 @@ export interface MemoryNetworkDependencies {
  * can delay, lose, duplicate and reorder messages, cut one direction, and drop connections.
  */
 export class MemoryNetwork {
-  /** May be changed at any time. Messages in transit keep their delay, but a cut loses them. */
+  /** The current faults, which may be changed at any time. Messages in transit keep their delay, but a partition loses them. */
   readonly faults: FaultPlan;
   readonly #clients = new Map<MemoryLink, TransportCore>();
-  readonly #lanes = new Map<MemoryLink, Map<MemoryLink, Lane>>();
+  readonly #transitQueues = new Map<MemoryLink, Map<MemoryLink, Lane>>();
   readonly #subscriptions = new SubscriptionTable<MemoryLink>();
-  readonly #lent = new LentBuffer();
+  readonly #poisonedBuffer = new LentBuffer();
   readonly #broker: MemoryBroker;
   readonly #channels: MemoryChannels;
-  /**
-   * Messages from the whole run. When the array is full, every second one is removed, and from then on only half as
-   * many are added.
-   */
-  #sent: Sent[] = [];
+  /** A sample of the messages from the whole run. When the array is full, every second one is removed, and from then on only half as many are added. */
+  #sent: SentMessage[] = [];
   #sentStride = 1;
   #sentCount = 0;
   #connects = 0;
@@ -62,7 +59,7 @@ export class MemoryNetwork {
     private readonly dependencies: MemoryNetworkDependencies,
   ) {
     this.faults = new FaultPlan(options.faults);
-    this.#channels = new MemoryChannels({ ...dependencies, faults: this.faults, lent: this.#lent });
+    this.#channels = new MemoryChannels({ ...dependencies, faults: this.faults, lent: this.#poisonedBuffer });
     this.#broker = {
       clock: dependencies.clock,
       scheduler: dependencies.scheduler,
@@ -75,31 +72,31 @@ export class MemoryNetwork {
 
   /**
    * @param name The process or host. Several connections with the same name have the same faults.
-   * @param shortWay Carries some of the messages without this broker.
+   * @param directLink Carries some of the messages without this broker.
    */
-  connect(name: string, shortWay?: ShortWay): Transport {
+  connect(name: string, directLink?: ShortWay): Transport {
     const link = new MemoryLink({ name, number: this.#connects }, this.#broker);
     this.#connects += 1;
     const direct = this.#directLink(link);
-    const joined = shortWay?.join(direct) ?? direct;
-    const client = new TransportCore(this.options, { ...this.dependencies, link: joined });
+    const combinedLink = directLink?.join(direct) ?? direct;
+    const client = new TransportCore(this.options, { ...this.dependencies, link: combinedLink });
     this.#clients.set(link, client);
     return client;
   }
 
   /** Breaks the broker connections of `name`. Messages in transit from and to it are lost. */
   disconnect(name: string): void {
-    for (const link of this.#named(name)) link.disconnect();
+    for (const link of this.#linksNamed(name)) link.disconnect();
   }
 
   /** Connects `name` again, with its subscriptions. */
   reconnect(name: string): void {
-    for (const link of this.#named(name)) link.reconnect();
+    for (const link of this.#linksNamed(name)) link.reconnect();
   }
 
   /** Ends the connections of `name` like a crash of the process, without callbacks. */
   crash(name: string): void {
-    for (const link of this.#named(name)) {
+    for (const link of this.#linksNamed(name)) {
       this.#clients.get(link)?.abandon();
       link.crash();
     }
@@ -118,8 +115,8 @@ export class MemoryNetwork {
     for (const { from: sender, envelope } of stale) {
       for (const to of this.#subscriptions.receivers(envelope.subject, this.dependencies.prng)) {
         if (this.faults.isCut(sender.name, to.client.name)) continue;
-        const deliver = this.#delivery(sender, to, envelope, { outlives: true });
-        this.#lane(sender, to.client).send(0, deliver);
+        const deliver = this.#createDelivery(sender, to, envelope, { outlives: true });
+        this.#transitQueue(sender, to.client).send(0, deliver);
       }
     }
     return stale.length;
@@ -135,38 +132,38 @@ export class MemoryNetwork {
     const { direct } = this.options;
     if (direct === undefined) return link;
     const { clock, prng } = this.dependencies;
-    const drawSecret = (): string =>
+    const randomSecret = (): string =>
       Array.from({ length: 4 }, () =>
         randomInteger(prng, 0, 2 ** 32 - 1)
           .toString(36)
           .padStart(7, "0"),
       ).join("");
-    return new DirectLink(link, direct, { clock, channels: this.#channels.of(link.name), drawSecret });
+    return new DirectLink(link, direct, { clock, channels: this.#channels.of(link.name), drawSecret: randomSecret });
   }
 
-  #named(name: string): MemoryLink[] {
+  #linksNamed(name: string): MemoryLink[] {
     return [...this.#clients.keys()].filter((link) => link.name === name);
   }
 
   #forget(link: MemoryLink): void {
     this.#clients.delete(link);
-    this.#lanes.delete(link);
-    for (const lanes of this.#lanes.values()) lanes.delete(link);
+    this.#transitQueues.delete(link);
+    for (const queues of this.#transitQueues.values()) queues.delete(link);
   }
 
   #route(from: MemoryLink, envelope: RoutedMessage): void {
     const limit = from.messageBytesMax;
     invariant(envelope.payload.length <= limit, "no single message is above the broker's limit", { limit });
-    let known = 0;
+    let receiverCount = 0;
     for (const receiver of this.#subscriptions.receivers(envelope.subject, this.dependencies.prng)) {
       if (this.#isUnknownTo(from, receiver)) continue;
-      known += 1;
+      receiverCount += 1;
       this.#transmit(from, receiver, envelope);
     }
     // A message without subscribers is not kept for `replay`: its sender is told that nobody got it and may rely on
     // that.
-    if (known > 0) this.#keep(from, envelope);
-    else if (envelope.reply !== undefined) this.#reportNobody(from, envelope.reply);
+    if (receiverCount > 0) this.#keepForReplay(from, envelope);
+    else if (envelope.reply !== undefined) this.#reportNoResponders(from, envelope.reply);
   }
 
   /** True if the broker of `from` doesn't know the subscription `to` at the moment. */
@@ -177,13 +174,13 @@ export class MemoryNetwork {
     return this.dependencies.clock.now() < to.client.subscribedAt(to) + interestLagMs;
   }
 
-  #keep(from: MemoryLink, envelope: RoutedMessage): void {
-    const { sentKept = 0 } = this.options;
+  #keepForReplay(from: MemoryLink, envelope: RoutedMessage): void {
+    const { sentKept: replayBufferSize = 0 } = this.options;
     this.#sentCount += 1;
-    if (sentKept === 0 || this.#sentCount % this.#sentStride !== 0) return;
+    if (replayBufferSize === 0 || this.#sentCount % this.#sentStride !== 0) return;
     this.#sent.push({ from, envelope });
-    if (this.#sent.length < sentKept) return;
-    this.#sent = this.#sent.filter((_, at) => at % 2 === 0);
+    if (this.#sent.length < replayBufferSize) return;
+    this.#sent = this.#sent.filter((_, index) => index % 2 === 0);
     this.#sentStride *= 2;
   }
 
@@ -198,15 +195,15 @@ export class MemoryNetwork {
     for (let copy = 0; copy < copies; copy += 1) {
       const now = clock.now();
       const clogMs = Math.max(0, this.faults.clogUntil(from.name, to.client.name) - now);
-      const delay = clogMs + drawn(prng, delayMs.min, delayMs.max);
-      const deliver = this.#delivery(from, to, envelope, { reachesAt: now + delay / 2 });
-      if (happens(prng, reorderChance)) clock.setTimer(delay + drawn(prng, 0, reorderMs), deliver);
-      else this.#lane(from, to.client).send(delay, deliver);
+      const delay = clogMs + randomDelayMs(prng, delayMs.min, delayMs.max);
+      const deliver = this.#createDelivery(from, to, envelope, { reachesAt: now + delay / 2 });
+      if (happens(prng, reorderChance)) clock.setTimer(delay + randomDelayMs(prng, 0, reorderMs), deliver);
+      else this.#transitQueue(from, to.client).send(delay, deliver);
     }
   }
 
   /** This message comes from the broker itself, so faults between clients don't affect it. */
-  #reportNobody(from: MemoryLink, reply: string): void {
+  #reportNoResponders(from: MemoryLink, reply: string): void {
     const envelope: RoutedMessage = {
       subject: reply,
       payload: EMPTY_BYTES,
@@ -215,17 +212,17 @@ export class MemoryNetwork {
     };
     for (const to of this.#subscriptions.receivers(reply, this.dependencies.prng)) {
       if (to.client === from)
-        this.#lane(from, from).send(0, this.#delivery(from, to, envelope, { noResponders: true }));
+        this.#transitQueue(from, from).send(0, this.#createDelivery(from, to, envelope, { noResponders: true }));
     }
   }
 
-  #delivery(
+  #createDelivery(
     from: MemoryLink,
     to: TableEntry<MemoryLink>,
     envelope: RoutedMessage,
-    how: { readonly reachesAt?: number; readonly noResponders?: boolean; readonly outlives?: boolean },
+    options: { readonly reachesAt?: number; readonly noResponders?: boolean; readonly outlives?: boolean },
   ): () => void {
-    const { reachesAt = Infinity, noResponders = false, outlives = false } = how;
+    const { reachesAt = Infinity, noResponders = false, outlives = false } = options;
     const sentOn = from.connection;
     const receivedOn = to.client.connection;
     return () => {
@@ -233,36 +230,39 @@ export class MemoryNetwork {
       if (to.client.connection !== receivedOn) return;
       if (!this.#subscriptions.has(to) || this.faults.isCut(from.name, to.client.name)) return;
       const { subject, reply, headers } = envelope;
-      this.#lent.lend(envelope.payload, (payload) =>
+      this.#poisonedBuffer.lend(envelope.payload, (payload) =>
         to.receive({ subject, payload, reply, headers, noResponders }),
       );
     };
   }
 
-  #lane(from: MemoryLink, to: MemoryLink): Lane {
-    let lanes = this.#lanes.get(from);
-    if (lanes === undefined) this.#lanes.set(from, (lanes = new Map<MemoryLink, Lane>()));
-    let lane = lanes.get(to);
-    if (lane === undefined)
-      lanes.set(to, (lane = new Lane(this.dependencies.clock, this.dependencies.scheduler)));
-    return lane;
+  #transitQueue(from: MemoryLink, to: MemoryLink): Lane {
+    const { clock, scheduler } = this.dependencies;
+    let queues = this.#transitQueues.get(from);
+    if (queues === undefined) {
+      queues = new Map<MemoryLink, Lane>();
+      this.#transitQueues.set(from, queues);
+    }
+    let queue = queues.get(to);
+    if (queue === undefined) {
+      queue = new Lane(clock, scheduler);
+      queues.set(to, queue);
+    }
+    return queue;
   }
 }
 
-interface Sent {
+interface SentMessage {
   readonly from: MemoryLink;
   readonly envelope: RoutedMessage;
 }
 
-/** Uses the random generator only if the fault is enabled, so that disabled faults don't change the other draws. */
+/** Returns true with the probability `chance`. It uses the random generator only if the fault is enabled, so that disabled faults don't change the other random numbers. */
 function happens(prng: Prng, chance: number): boolean {
   return chance > 0 && randomChance(prng, chance);
 }
 
-/**
- * Draws milliseconds with a resolution of a microsecond, so that messages of different lanes rarely arrive at the same
- * time.
- */
-function drawn(prng: Prng, minMs: number, maxMs: number): number {
+/** Returns a random delay with a resolution of a microsecond, so that messages of different queues rarely arrive at the same time. */
+function randomDelayMs(prng: Prng, minMs: number, maxMs: number): number {
   return maxMs > minMs ? minMs + randomInteger(prng, 0, Math.round((maxMs - minMs) * 1000)) / 1000 : minMs;
 }

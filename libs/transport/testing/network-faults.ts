@@ -2,11 +2,11 @@ import { invariant } from "@quorate/base";
 
 /** Faults for messages from one client to another. Probabilities are from 0 to 1, per message and receiver. */
 export interface NetworkFaults {
-  /** The delay in milliseconds, drawn evenly from this range. Messages keep their order unless they are reordered. */
+  /** The range of the delay in milliseconds, with a uniform distribution. Messages keep their order unless they are reordered. */
   readonly delayMs: { readonly min: number; readonly max: number };
   readonly lossChance: number;
   readonly duplicateChance: number;
-  /** The probability that a message is reordered: it leaves its lane and arrives up to `reorderMs` later. */
+  /** The probability that a message is reordered: it leaves its ordered queue and arrives up to `reorderMs` later. */
   readonly reorderChance: number;
   readonly reorderMs: number;
   /**
@@ -16,7 +16,7 @@ export interface NetworkFaults {
   readonly interestLagMs: number;
   /**
    * The probability that messages which have already reached the broker are delivered although their connection broke.
-   * Drawn once for each broken connection. A message reaches the broker after half of its delay.
+   * It is decided once for each broken connection. A message reaches the broker after half of its delay.
    */
   readonly outliveChance: number;
   /** The probability that a direct connection ends in place of carrying a message. */
@@ -47,18 +47,18 @@ export class FaultPlan {
   readonly #clogs = new Map<string, number>();
 
   constructor(initial: Partial<NetworkFaults> = {}) {
-    this.#initial = checked({ ...NO_FAULTS, ...initial });
+    this.#initial = validated({ ...NO_FAULTS, ...initial });
     this.#everywhere = this.#initial;
   }
 
   /** Changes the faults for all pairs without their own settings. */
   setEverywhere(faults: Partial<NetworkFaults>): void {
-    this.#everywhere = checked({ ...this.#everywhere, ...faults });
+    this.#everywhere = validated({ ...this.#everywhere, ...faults });
   }
 
   /** Changes the faults in one direction. Missing fields follow `setEverywhere`. */
   setOneWay(from: string, to: string, faults: Partial<NetworkFaults>): void {
-    checked({ ...NO_FAULTS, ...faults });
+    validated({ ...NO_FAULTS, ...faults });
     this.#between.set(direction(from, to), { ...this.#between.get(direction(from, to)), ...faults });
   }
 
@@ -131,7 +131,7 @@ export class FaultPlan {
   }
 }
 
-function checked(faults: NetworkFaults): NetworkFaults {
+function validated(faults: NetworkFaults): NetworkFaults {
   const { delayMs } = faults;
   invariant(delayMs.min >= 0 && delayMs.max >= delayMs.min, "a delay is a range of times to come", {
     delayMs,

@@ -10,12 +10,12 @@ export interface TableEntry<C> {
 }
 
 /** The maximum number of cached subjects, far more than are in use at one time. */
-const REMEMBERED_MAX = 4096;
+const CACHED_SUBJECTS_MAX = 4096;
 
 /** Finds the receivers of a message: all matching plain subscriptions, and one member of each queue group. */
 export class SubscriptionTable<C extends { readonly connected: boolean }> {
   readonly #literal = new Map<string, Set<TableEntry<C>>>();
-  /** Each with its part before the first wildcard. Comparing this prefix first excludes most of them quickly. */
+  /** The subscriptions with wildcards, each with its prefix before the first wildcard. Comparing this prefix first excludes most of them quickly. */
   readonly #wildcard = new Map<TableEntry<C>, string>();
   /**
    * A cache by subject, cleared when a subscription is added or removed. Without it, wildcard matching would be most
@@ -30,16 +30,16 @@ export class SubscriptionTable<C extends { readonly connected: boolean }> {
       return;
     }
     this.#matching.delete(entry.subject);
-    const same = this.#literal.get(entry.subject);
-    if (same === undefined) this.#literal.set(entry.subject, new Set([entry]));
-    else same.add(entry);
+    const entries = this.#literal.get(entry.subject);
+    if (entries === undefined) this.#literal.set(entry.subject, new Set([entry]));
+    else entries.add(entry);
   }
 
   remove(entry: TableEntry<C>): void {
     if (this.#wildcard.delete(entry)) this.#matching.clear();
     else this.#matching.delete(entry.subject);
-    const same = this.#literal.get(entry.subject);
-    if (same?.delete(entry) === true && same.size === 0) this.#literal.delete(entry.subject);
+    const entries = this.#literal.get(entry.subject);
+    if (entries?.delete(entry) === true && entries.size === 0) this.#literal.delete(entry.subject);
   }
 
   has(entry: TableEntry<C>): boolean {
@@ -48,7 +48,7 @@ export class SubscriptionTable<C extends { readonly connected: boolean }> {
 
   /** Ordered by the time of subscription, those without wildcards first. Disconnected clients are skipped. */
   receivers(subject: string, prng: Prng): readonly TableEntry<C>[] {
-    const matching = this.#matchingOf(subject);
+    const matching = this.#findMatching(subject);
     if (matching.every(({ client, queue }) => client.connected && queue === undefined)) return matching;
     const plain: TableEntry<C>[] = [];
     let groups: Map<string, TableEntry<C>[]> | undefined;
@@ -67,13 +67,13 @@ export class SubscriptionTable<C extends { readonly connected: boolean }> {
     return plain;
   }
 
-  #matchingOf(subject: string): readonly TableEntry<C>[] {
-    const known = this.#matching.get(subject);
-    if (known !== undefined) return known;
+  #findMatching(subject: string): readonly TableEntry<C>[] {
+    const cached = this.#matching.get(subject);
+    if (cached !== undefined) return cached;
     const matching = [...(this.#literal.get(subject) ?? [])];
     for (const [entry, prefix] of this.#wildcard)
       if (subject.startsWith(prefix) && subjectMatches(entry.subject, subject)) matching.push(entry);
-    if (this.#matching.size >= REMEMBERED_MAX) this.#matching.clear();
+    if (this.#matching.size >= CACHED_SUBJECTS_MAX) this.#matching.clear();
     this.#matching.set(subject, matching);
     return matching;
   }

@@ -64,7 +64,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         const inbox = new Inbox();
         receiver.subscribe(subject, inbox.add(""));
         await receiver.flush();
-        const sent = Array.from({ length: 500 }, (_, at) => `${at}`);
+        const sent = Array.from({ length: 500 }, (_, index) => `${index}`);
         for (const text of sent) expect(sender.publish(subject, utf8(text))).toBe(true);
         await inbox.size(500);
         expect(inbox.texts).toEqual(sent);
@@ -73,16 +73,16 @@ export function transportContract(name: string, start: () => Promise<TransportCo
       it("delivers to an inbox until it is closed, also what is sent in parts", async () => {
         const [receiver, sender] = await pair();
         const inbox = new Inbox();
-        const { subject: own, unsubscribe } = receiver.openInbox(inbox.add("own"));
+        const { subject: inboxSubject, unsubscribe } = receiver.openInbox(inbox.add("own"));
         await receiver.flush();
         const large = "x".repeat(3 * broker.fragmentBytes);
-        for (const text of ["small", large, "last"]) sender.publish(own, utf8(text));
+        for (const text of ["small", large, "last"]) sender.publish(inboxSubject, utf8(text));
         await inbox.size(3);
         expect(inbox.lines).toEqual(["own small", `own ${large}`, "own last"]);
         unsubscribe();
         receiver.subscribe(subject, inbox.add("other"));
         await receiver.flush();
-        for (const to of [own, subject]) sender.publish(to, utf8("late"));
+        for (const to of [inboxSubject, subject]) sender.publish(to, utf8("late"));
         await inbox.size(4);
         expect(inbox.lines.slice(3)).toEqual(["other late"]);
       });
@@ -140,7 +140,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         other.subscribe(subject, members.add("b"), { queue: "workers" });
         other.subscribe(subject, plain.add(""));
         await Promise.all([receiver.flush(), other.flush()]);
-        const sent = Array.from({ length: 100 }, (_, at) => `${at}`.padStart(3, "0"));
+        const sent = Array.from({ length: 100 }, (_, index) => `${index}`.padStart(3, "0"));
         for (const text of sent) sender.publish(subject, utf8(text));
         await Promise.all([members.size(100), plain.size(100)]);
         expect(plain.texts).toEqual(sent);
@@ -151,16 +151,16 @@ export function transportContract(name: string, start: () => Promise<TransportCo
       it("runs no handler after unsubscribe", async () => {
         const [receiver, sender] = await pair();
         const stopped = new Inbox();
-        const kept = new Inbox();
+        const stillSubscribed = new Inbox();
         const subscription = receiver.subscribe(subject, (message) => {
           stopped.add("")(message);
           subscription.unsubscribe();
           subscription.unsubscribe();
         });
-        receiver.subscribe(subject, kept.add(""));
+        receiver.subscribe(subject, stillSubscribed.add(""));
         await receiver.flush();
         for (const text of ["1", "2", "3"]) sender.publish(subject, utf8(text));
-        await kept.size(3);
+        await stillSubscribed.size(3);
         expect(stopped.texts).toEqual(["1"]);
       });
     });
@@ -172,9 +172,9 @@ export function transportContract(name: string, start: () => Promise<TransportCo
           receiver.publish(message.reply!, utf8(`re ${textOf(message.payload)}`)),
         );
         await receiver.flush();
-        const asked = Array.from({ length: 200 }, (_, at) => `${at}`);
-        const answers = await Promise.all(asked.map((text) => ask(sender, subject, utf8(text))));
-        expect(answers.map(({ text }) => text)).toEqual(asked.map((text) => `re ${text}`));
+        const requests = Array.from({ length: 200 }, (_, index) => `${index}`);
+        const answers = await Promise.all(requests.map((text) => sendRequest(sender, subject, utf8(text))));
+        expect(answers.map(({ text }) => text)).toEqual(requests.map((text) => `re ${text}`));
         expect(answers.every(({ headers }) => headers === undefined)).toBe(true);
       });
 
@@ -187,7 +187,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
           inbox.add("")(message);
         });
         await receiver.flush();
-        const answer = ask(sender, subject, utf8("wait"));
+        const answer = sendRequest(sender, subject, utf8("wait"));
         await inbox.size(1);
         await receiver.flush();
         receiver.publish(replies[0]!, utf8("now"), { headers: { Kind: "late" } });
@@ -208,15 +208,15 @@ export function transportContract(name: string, start: () => Promise<TransportCo
           results.push(kind);
         });
         returned = true;
-        await ask(sender, subject, utf8("?"));
-        await ask(sender, subject, utf8("?"));
+        await sendRequest(sender, subject, utf8("?"));
+        await sendRequest(sender, subject, utf8("?"));
         expect(results).toEqual(["answer"]);
       });
 
       it("reports for certain that the subject has no subscribers", async () => {
         const sender = await connect("sender");
-        expect(await ask(sender, `${subject}.nobody`, utf8("?"))).toEqual({ kind: "no-responders" });
-        expect(await ask(sender, `${subject}.nobody`, large(broker, 3))).toEqual({ kind: "no-responders" });
+        expect(await sendRequest(sender, `${subject}.nobody`, utf8("?"))).toEqual({ kind: "no-responders" });
+        expect(await sendRequest(sender, `${subject}.nobody`, largePayload(broker, 3))).toEqual({ kind: "no-responders" });
       });
 
       it("times out", async () => {
@@ -224,7 +224,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         receiver.subscribe(subject, () => {});
         await receiver.flush();
         const results = await Promise.all(
-          [60, 20, 40].map((timeoutMs) => ask(sender, subject, utf8("?"), { timeoutMs })),
+          [60, 20, 40].map((timeoutMs) => sendRequest(sender, subject, utf8("?"), { timeoutMs })),
         );
         expect(results).toEqual(Array(3).fill({ kind: "no-answer", why: "timeout" }));
       });
@@ -235,20 +235,20 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         const [first, sender] = await pair();
         const second = await connect("second");
         const served = await Promise.all(
-          [first, second].map((transport, at) => transport.serve(service(transport, subject, `${at}`))),
+          [first, second].map((transport, index) => transport.serve(service(transport, subject, `${index}`))),
         );
         await Promise.all([first.flush(), second.flush()]);
         const answers = await Promise.all(
-          Array.from({ length: 60 }, () => ask(sender, `${subject}.echo`, utf8("hello"))),
+          Array.from({ length: 60 }, () => sendRequest(sender, `${subject}.echo`, utf8("hello"))),
         );
         expect(new Set(answers.map(({ text }) => text))).toEqual(new Set(["0 echo hello", "1 echo hello"]));
-        expect((await ask(sender, `${subject}.shout`, utf8("hello"))).text).toMatch(/^[01] shout hello$/);
+        expect((await sendRequest(sender, `${subject}.shout`, utf8("hello"))).text).toMatch(/^[01] shout hello$/);
         await served[0]!.stop();
         await first.flush();
-        expect((await ask(sender, `${subject}.echo`, utf8("again"))).text).toBe("1 echo again");
+        expect((await sendRequest(sender, `${subject}.echo`, utf8("again"))).text).toBe("1 echo again");
         await served[1]!.stop();
         await second.flush();
-        expect(await ask(sender, `${subject}.echo`, utf8("?"))).toEqual({ kind: "no-responders" });
+        expect(await sendRequest(sender, `${subject}.echo`, utf8("?"))).toEqual({ kind: "no-responders" });
       });
     });
 
@@ -268,7 +268,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
           });
         }
         await receiver.flush();
-        const payload = large(broker, 6);
+        const payload = largePayload(broker, 6);
         const expected = Buffer.from(payload);
         sender.publish(subject, payload, { reply: "back.here", headers: { Kind: "large" } });
         payload.fill(0);
@@ -285,9 +285,9 @@ export function transportContract(name: string, start: () => Promise<TransportCo
           receiver.publish(reply!, payload, { headers: { Kind: headers!["Kind"]! } }),
         );
         await receiver.flush();
-        const payload = large(broker, 6);
+        const payload = largePayload(broker, 6);
         const expected = Buffer.from(payload);
-        const answer = ask(sender, subject, payload, { ...TIMEOUT, headers: { Kind: "large" } });
+        const answer = sendRequest(sender, subject, payload, { ...TIMEOUT, headers: { Kind: "large" } });
         payload.fill(0);
         const { bytes, headers } = await answer;
         expect(bytes!.equals(expected)).toBe(true);
@@ -298,12 +298,12 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         const [first, sender] = await pair();
         const others = await Promise.all(["second", "third"].map((client) => connect(client)));
         const served = [first, ...others];
-        for (const [at, transport] of served.entries())
-          await transport.serve(service(transport, subject, `${at}`));
+        for (const [index, transport] of served.entries())
+          await transport.serve(service(transport, subject, `${index}`));
         await Promise.all(served.map((transport) => transport.flush()));
-        const payload = large(broker, 3.5);
+        const payload = largePayload(broker, 3.5);
         const answers = await Promise.all(
-          Array.from({ length: 12 }, () => ask(sender, `${subject}.size`, payload)),
+          Array.from({ length: 12 }, () => sendRequest(sender, `${subject}.size`, payload)),
         );
         expect(answers.map(({ text }) => text?.slice(2))).toEqual(Array(12).fill(`size ${payload.length}`));
       });
@@ -318,12 +318,12 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         const statuses: string[] = [];
         sender.onStatus((status) => statuses.push(status));
         expect(sender.status).toBe("connected");
-        const waiting = ask(sender, subject, utf8("no answer comes"));
+        const waiting = sendRequest(sender, subject, utf8("no answer comes"));
         await inbox.size(1);
         await sender[Symbol.asyncDispose]();
         expect(await waiting).toEqual({ kind: "no-answer", why: "closed" });
         expect(sender.publish(subject, utf8("late"))).toBe(false);
-        expect(await ask(sender, subject, utf8("late"))).toEqual({ kind: "not-sent" });
+        expect(await sendRequest(sender, subject, utf8("late"))).toEqual({ kind: "not-sent" });
         expect(() => sender.subscribe(subject, () => {})).toThrow(TransportClosedError);
         await expect(sender.flush()).rejects.toThrow(TransportClosedError);
         await sender[Symbol.asyncDispose]();
@@ -354,8 +354,8 @@ interface RequestOutcome {
   readonly headers?: unknown;
 }
 
-/** Copies the response, because its payload is borrowed. */
-function ask(
+/** Sends a request, and resolves with its outcome. It copies the response, because its payload is borrowed. */
+function sendRequest(
   transport: Transport,
   subject: string,
   payload: Uint8Array,
@@ -391,27 +391,27 @@ function service(transport: Transport, subject: string, instance: string) {
   };
 }
 
-function large(broker: TransportContractBroker, times: number): Uint8Array {
-  return new Uint8Array(Math.ceil(broker.fragmentBytes * times) + 1).map((_, at) => (at * 31) ^ (at >> 8));
+function largePayload(broker: TransportContractBroker, times: number): Uint8Array {
+  return new Uint8Array(Math.ceil(broker.fragmentBytes * times) + 1).map((_, index) => (index * 31) ^ (index >> 8));
 }
 
 /** Collects received messages, and can wait for more. */
 class Inbox {
   readonly lines: string[] = [];
   readonly texts: string[] = [];
-  #awaited = Infinity;
+  #awaitedCount = Infinity;
   #reached: () => void = () => {};
 
   add(label: string, text?: string): (message: InboundMessage) => void {
     return ({ payload }) => {
       this.texts.push(text ?? textOf(payload));
       this.lines.push(`${label} ${this.texts.at(-1)}`);
-      if (this.lines.length >= this.#awaited) this.#reached();
+      if (this.lines.length >= this.#awaitedCount) this.#reached();
     };
   }
 
   async size(awaited: number): Promise<void> {
-    this.#awaited = awaited;
+    this.#awaitedCount = awaited;
     if (this.lines.length < awaited) await new Promise<void>((resolve) => (this.#reached = resolve));
   }
 }

@@ -5,7 +5,7 @@ export function termOf(value: WireInt64 | null | undefined): Term {
   return counterOf(value, "term") as Term;
 }
 
-/** 0 is never a member id and means "unknown". */
+/** Converts a member id. Returns `undefined` for 0, which is never a member id and means "unknown". */
 export function knownMember(value: WireInt64): MemberId | undefined {
   const id = unsignedId(value);
   return id === 0n ? undefined : (id as MemberId);

@@ -129,12 +129,10 @@ export const SUBJECT_SAMPLES: { readonly [Method in keyof Subjects]: readonly Su
   watchStream: [[subjects.watchStream(7n), { publish: EVERYBODY, subscribe: { fanout: "none" } }]],
   api: Object.entries(METHODS).flatMap(([service, methods]) =>
     methods.map(([method, publish]): SubjectSample => {
-      const served: ExpectedPermission =
-        service !== "watch"
-          ? { subscribe: service === "backup" ? { backup: AGENT } : { gateway: GATEWAY } }
-          : publish.length > 0
-            ? { subscribe: { fanout: FANOUT } }
-            : {};
+      let served: ExpectedPermission = {};
+      if (service === "backup") served = { subscribe: { backup: AGENT } };
+      else if (service !== "watch") served = { subscribe: { gateway: GATEWAY } };
+      else if (publish.length > 0) served = { subscribe: { fanout: FANOUT } };
       return [subjects.api(service as ApiService, method), { publish, ...served }];
     }),
   ),
@@ -200,7 +198,7 @@ export const SUBJECT_SAMPLES: { readonly [Method in keyof Subjects]: readonly Su
 export const SAMPLE_QUEUES: readonly string[] = [GATEWAY, FANOUT, AGENT, "any.other"];
 
 /** Returns the queue groups that a sample allows; "none" means without a group. */
-export function expectedQueues(given: string | undefined): string[] {
-  if (given === undefined) return [];
-  return given === "any" ? ["none", ...SAMPLE_QUEUES] : [given];
+export function expectedQueues(rule: string | undefined): string[] {
+  if (rule === undefined) return [];
+  return rule === "any" ? ["none", ...SAMPLE_QUEUES] : [rule];
 }

@@ -1,7 +1,7 @@
-/** Each change of the members stores the address several times. */
+/** The length limit of an address, because each membership change stores it several times. */
 const CHARACTERS_MAX = 512;
 
-/** Returns why a text is no address of a store. It looks only at the text. */
+/** Returns why a text is not a valid address of a witness store, or `undefined` if it is. It doesn't contact the store. */
 export function addressProblem(address: string): string | undefined {
   const url = URL.parse(address);
   const isDirectory = address.startsWith("file:///") && url?.search === "";
@@ -10,7 +10,7 @@ export function addressProblem(address: string): string | undefined {
     return "a witness is s3://BUCKET/PREFIX or file:///DIRECTORY";
   // All members store the address, and show it to everybody who may ask for their health.
   const endpoint = URL.parse(url.searchParams.get("endpoint") ?? "");
-  if ([url, endpoint].some((one) => one !== null && one.username + one.password !== ""))
+  if ([url, endpoint].some((parsed) => parsed !== null && parsed.username + parsed.password !== ""))
     return "the credentials of a witness belong into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
   if ([...url.searchParams.keys()].some((name) => name !== "endpoint" && name !== "region"))
     return "the address of a witness takes only the parameters endpoint and region";
@@ -25,6 +25,6 @@ export function objectAddress(store: string, name: string): string {
 }
 
 export function splitObjectAddress(object: string): { readonly store: string; readonly name: string } {
-  const at = object.lastIndexOf("#");
-  return { store: object.slice(0, at), name: object.slice(at + 1) };
+  const separatorIndex = object.lastIndexOf("#");
+  return { store: object.slice(0, separatorIndex), name: object.slice(separatorIndex + 1) };
 }

@@ -2,7 +2,7 @@
  * Keeps the objects of a witness in a directory that all voters share.
  *
  * An object is a directory with one empty file, whose name is its state. A claim renames the file `1.open` to `1.claimed-ID-ID`. The file
- * server does a rename whole or not at all, and only one rename finds the file. A lock file would be simpler, but its deletion would open the
+ * server does a rename atomically, and only one rename finds the file. A lock file would be simpler, but its deletion would open the
  * object again. Here, deleting anything in any order only makes the object missing. The voters' notes are further files in the directory.
  */
 import { chmod, chown, mkdir, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
@@ -15,7 +15,7 @@ const OPEN = `${WITNESS_FORMAT}.open`;
 const CLAIMED = new RegExp(`^${WITNESS_FORMAT}\\.claimed(?:-[0-9a-f]{1,16})+$`);
 
 export class DirectoryStore implements WitnessStore {
-  /** The requests that wait for the one that runs. */
+  /** The requests that wait for the running one to finish. */
   readonly #waiting = new Set<() => void>();
   #isBusy = false;
 
@@ -24,14 +24,14 @@ export class DirectoryStore implements WitnessStore {
 
   create(name: string, signal: AbortSignal): Promise<boolean> {
     const folder = join(this.directory, name);
-    return this.#inTurn(signal, async () => {
+    return this.#runExclusively(signal, async () => {
       if (await failsWith("ENOENT", stat(this.directory)))
         throw new Error(`the directory ${this.directory} doesn't exist. Is its share mounted?`);
       if (await failsWith("EEXIST", mkdir(folder))) return false;
-      await this.#share(folder, 0o777);
+      await this.#inheritPermissions(folder, 0o777);
       await writeFile(join(folder, OPEN), "", { flag: "wx" });
-      await this.#share(join(folder, OPEN), 0o666);
-      await syncName(folder, OPEN);
+      await this.#inheritPermissions(join(folder, OPEN), 0o666);
+      await syncFileAndDirectory(folder, OPEN);
       await syncDirectoryAsync(this.directory);
       return true;
     });
@@ -39,7 +39,7 @@ export class DirectoryStore implements WitnessStore {
 
   read(name: string, signal: AbortSignal): Promise<StoredObject> {
     const folder = join(this.directory, name);
-    return this.#inTurn(signal, async () => {
+    return this.#runExclusively(signal, async () => {
       const listing = readdir(folder);
       if (await failsWith("ENOENT", listing)) return { kind: "missing" };
       const files = await listing;
@@ -47,7 +47,7 @@ export class DirectoryStore implements WitnessStore {
       if (claims.length === 0 && files.includes(OPEN)) return { kind: "open", version: OPEN };
       if (claims.length !== 1) return { kind: "missing" };
       // The member that has renamed the file may have died before its own sync.
-      await syncName(folder, claims[0]!);
+      await syncFileAndDirectory(folder, claims[0]!);
       const half = claims[0]!.split("-").slice(1).map(parseHexId);
       return { kind: "claimed", half, claimedAt: Math.round((await stat(join(folder, claims[0]!))).ctimeMs) };
     });
@@ -56,9 +56,9 @@ export class DirectoryStore implements WitnessStore {
   swap(name: string, version: string, half: readonly bigint[], signal: AbortSignal): Promise<boolean> {
     const folder = join(this.directory, name);
     const claimed = [`${WITNESS_FORMAT}.claimed`, ...half.map(hexId)].join("-");
-    return this.#inTurn(signal, async () => {
+    return this.#runExclusively(signal, async () => {
       if (await failsWith("ENOENT", rename(join(folder, version), join(folder, claimed)))) return false;
-      await syncName(folder, claimed);
+      await syncFileAndDirectory(folder, claimed);
       return true;
     });
   }
@@ -66,14 +66,14 @@ export class DirectoryStore implements WitnessStore {
   delete(name: string, signal: AbortSignal): Promise<void> {
     // Another voter may add a note just before the emptied directory is removed.
     const options = { recursive: true, force: true, maxRetries: 3 };
-    return this.#inTurn(signal, () => rm(join(this.directory, name), options));
+    return this.#runExclusively(signal, () => rm(join(this.directory, name), options));
   }
 
   readNote(name: string, member: bigint, signal: AbortSignal): Promise<string | undefined> {
-    return this.#inTurn(signal, async () => {
+    return this.#runExclusively(signal, async () => {
       try {
         return String(
-          await readSmallFileAsync(join(this.directory, name, noteOf(member)), CONTENT_BYTES_MAX),
+          await readSmallFileAsync(join(this.directory, name, noteFileName(member)), CONTENT_BYTES_MAX),
         );
       } catch (error) {
         if (error instanceof FileTooLargeError || hasErrorCode(error, ["ENOENT"])) return undefined;
@@ -84,14 +84,14 @@ export class DirectoryStore implements WitnessStore {
 
   writeNote(name: string, member: bigint, text: string, signal: AbortSignal): Promise<void> {
     const folder = join(this.directory, name);
-    const unfinished = join(folder, `${noteOf(member)}.new`);
+    const temporaryPath = join(folder, `${noteFileName(member)}.new`);
     const write = async (): Promise<void> => {
-      await writeFile(unfinished, text, { flush: true });
-      await this.#share(unfinished, 0o666);
-      await rename(unfinished, join(folder, noteOf(member)));
-      await syncName(folder, noteOf(member));
+      await writeFile(temporaryPath, text, { flush: true });
+      await this.#inheritPermissions(temporaryPath, 0o666);
+      await rename(temporaryPath, join(folder, noteFileName(member)));
+      await syncFileAndDirectory(folder, noteFileName(member));
     };
-    return this.#inTurn(signal, async () => void (await failsWith("ENOENT", write())));
+    return this.#runExclusively(signal, async () => void (await failsWith("ENOENT", write())));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {}
@@ -100,22 +100,22 @@ export class DirectoryStore implements WitnessStore {
    * Gives a new file or directory the group and the permissions of the directory, whatever the umask. The voters may run under different
    * user ids. Many shares have no owners and refuse this. If it was needed, the test of the store fails.
    */
-  async #share(path: string, modeMax: number): Promise<void> {
+  async #inheritPermissions(path: string, modeMax: number): Promise<void> {
     const { mode, gid } = await stat(this.directory);
-    const own = await stat(path);
+    const current = await stat(path);
     const hasGroup = await chown(path, -1, gid).then(
       () => true,
       () => false,
     );
     // Another group gets no more than all users. Bits are only added, because those of the group are also the mask of an ACL.
-    const wanted = (hasGroup ? mode : (mode & 0o707) | ((mode & 0o007) << 3)) & modeMax;
-    if ((own.mode & wanted) !== wanted) await chmod(path, (own.mode & 0o777) | wanted).catch(() => undefined);
+    const wantedMode = (hasGroup ? mode : (mode & 0o707) | ((mode & 0o007) << 3)) & modeMax;
+    if ((current.mode & wantedMode) !== wantedMode) await chmod(path, (current.mode & 0o777) | wantedMode).catch(() => undefined);
   }
 
-  /** Runs one request at a time. A share that hangs then blocks only one of the few threads that Node has for all files. */
-  async #inTurn<T>(signal: AbortSignal, request: () => Promise<T>): Promise<T> {
+  /** Runs one request at a time. A network share that hangs then blocks only one of the few threads that Node has for all files. */
+  async #runExclusively<T>(signal: AbortSignal, request: () => Promise<T>): Promise<T> {
     signal.throwIfAborted();
-    if (this.#isBusy) await this.#awaitTurn(signal);
+    if (this.#isBusy) await this.#waitInQueue(signal);
     this.#isBusy = true;
     try {
       return await request();
@@ -126,7 +126,7 @@ export class DirectoryStore implements WitnessStore {
     }
   }
 
-  #awaitTurn(signal: AbortSignal): Promise<void> {
+  #waitInQueue(signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       const begin = (): void => {
         this.#waiting.delete(begin);
@@ -143,16 +143,20 @@ export class DirectoryStore implements WitnessStore {
   }
 }
 
-function noteOf(member: bigint): string {
+function noteFileName(member: bigint): string {
   return `note-${hexId(member)}.json`;
 }
 
-async function syncName(folder: string, file: string): Promise<void> {
+async function syncFileAndDirectory(folder: string, file: string): Promise<void> {
   await syncRenamedFile(join(folder, file));
   await syncDirectoryAsync(folder);
 }
 
-/** @throws Any other error. */
+/**
+ * True if `request` fails with the error code `code`, and false if it succeeds.
+ *
+ * @throws Any other error.
+ */
 async function failsWith(code: string, request: Promise<unknown>): Promise<boolean> {
   try {
     await request;

@@ -1,21 +1,19 @@
 /**
- * Progress notes tell what an object can't: how far the cluster got, who is alive, and whether the store still takes writes.
+ * Progress notes record what a witness object can't: how far the cluster got, who is alive, and whether the store still accepts writes.
  *
- * A half that claims an object asks nobody for a vote. So if its disk has gone back in time, nothing would stop it from leading with old
- * data. Therefore each voter keeps a note beside the object, with the last entry that it knows to be committed.
+ * A half of the voters that claims an object asks nobody for a vote. So if its disk was rolled back, nothing would stop it from leading with old data. Therefore each voter keeps a note beside the object, with the last entry that it knows to be committed.
  *
- * A note can only forbid. One that is late, lost or corrupt leaves the protocol as it is without notes. And it forbids nothing that
- * could have worked with sound disks, because a member that lacks a committed entry can't win an election anyway.
+ * A note can only forbid a claim. One that is late, lost or corrupt leaves the protocol as it is without notes. And it forbids nothing that could have worked with intact disks, because a member that lacks a committed entry can't win an election anyway.
  */
 import { hexId, parseHexId } from "@quorate/base";
 import * as z from "zod";
 import type { StoredObject, WitnessStore } from "./witness-store";
 
 export const NOTE_FORMAT = 1;
-/** A voter writes its note this often while its entry changes. So does a leader that misses a voter, as a sign of life. */
+/** How often a voter writes its note while its committed entry changes. A leader that misses a voter does so too, to show that it is alive. */
 export const NOTE_MS = 10_000;
 
-const CONTENT = z.object({
+const NOTE_SCHEMA = z.object({
   format: z.literal(NOTE_FORMAT),
   clusterId: z.string().regex(/^[0-9a-f]{1,16}$/),
   mark: z.number().optional(),
@@ -27,29 +25,33 @@ const CONTENT = z.object({
 
 export interface ProgressNote {
   readonly member: bigint;
-  /** With `mark`, the lineage of the voter's data. */
+  /** Together with `mark`, it identifies the lineage of the voter's data. */
   readonly clusterId: bigint;
   readonly mark?: number | undefined;
   readonly committed: { readonly term: number; readonly index: number };
-  /** In milliseconds since 1970, by the voter's clock. */
+  /** When the note was written, in milliseconds since 1970 by the voter's clock. */
   readonly writtenAt: number;
   /** How long a read of the store usually takes from this voter. */
   readonly latencyMs: number;
-  /** The voter has stopped in order, and has committed nothing after this note. */
+  /** True if the voter has shut down cleanly, and has committed nothing after this note. */
   readonly isStopped: boolean;
 }
 
 export function writeNote(
   store: WitnessStore,
   name: string,
-  { member, clusterId, ...rest }: ProgressNote,
+  { member, clusterId, ...otherFields }: ProgressNote,
   signal: AbortSignal,
 ): Promise<void> {
-  const text = JSON.stringify({ format: NOTE_FORMAT, clusterId: hexId(clusterId), ...rest });
+  const text = JSON.stringify({ format: NOTE_FORMAT, clusterId: hexId(clusterId), ...otherFields });
   return store.writeNote(name, member, text, signal);
 }
 
-/** Leaves out the notes that are missing, corrupt or of another format. @throws The store fails, so a note may be hidden. */
+/**
+ * Reads the notes of these voters. It leaves out notes that are missing, corrupt or of another format.
+ *
+ * @throws The store has failed, so a note may exist that wasn't read.
+ */
 export async function readNotes(
   store: WitnessStore,
   name: string,
@@ -57,23 +59,23 @@ export async function readNotes(
   signal: AbortSignal,
 ): Promise<ProgressNote[]> {
   const texts = await Promise.all(voters.map((voter) => store.readNote(name, voter, signal)));
-  return texts.flatMap((text = "", at) => {
+  return texts.flatMap((text = "", index) => {
     try {
-      const { format: _, clusterId, ...rest } = CONTENT.parse(JSON.parse(text));
-      return { ...rest, member: voters[at]!, clusterId: parseHexId(clusterId) };
+      const { format: _, clusterId, ...otherFields } = NOTE_SCHEMA.parse(JSON.parse(text));
+      return { ...otherFields, member: voters[index]!, clusterId: parseHexId(clusterId) };
     } catch {
       return [];
     }
   });
 }
 
-/** Returns an entry that keeps a member from claiming this object, or from using its claim. */
+/** Returns a committed entry from the notes that the member lacks. Such an entry keeps the member from claiming this object, or from using its claim. */
 export function forbiddingEntry<Entry>(
-  found: { readonly kind: StoredObject["kind"] | "unknown"; readonly half?: readonly bigint[] },
-  noted: readonly Entry[],
+  object: { readonly kind: StoredObject["kind"] | "unknown"; readonly half?: readonly bigint[] },
+  notedEntries: readonly Entry[],
   member: { readonly id: bigint; readonly lacks: (entry: Entry) => boolean },
 ): Entry | undefined {
-  // A claim of the other half is of no use to this member anyway. It must hear of that one, or it would go on trying to claim.
-  const couldUse = found.kind === "open" || found.half?.includes(member.id) === true;
-  return couldUse ? noted.find(member.lacks) : undefined;
+  // A claim of the other half is of no use to this member anyway. The member must learn of that claim, or it would keep trying to claim.
+  const couldUse = object.kind === "open" || object.half?.includes(member.id) === true;
+  return couldUse ? notedEntries.find(member.lacks) : undefined;
 }

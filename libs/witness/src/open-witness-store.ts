@@ -3,8 +3,10 @@ import { DirectoryStore } from "./directory-store";
 import type { WitnessStore } from "./witness-store";
 
 /**
- * @param address One that `addressProblem` accepts.
- * @param warn Is told of each setting that is ignored.
+ * Opens the store of a witness: a directory or an S3 bucket.
+ *
+ * @param address An address that `addressProblem` accepts.
+ * @param warn Called for each setting that is ignored.
  * @throws The bucket can't be used now.
  */
 export async function openWitnessStore(

@@ -7,7 +7,7 @@
  */
 import type { StoredObject, WitnessStore } from "./witness-store";
 
-/** What one voter has seen in a race. Each swap claims for a made-up half, which is only a number. */
+/** What one voter has seen in a race. Each swap claims the object for a fictitious half, which is only a number. */
 export interface Contest {
   readonly isMissing: boolean;
   /** The halves whose swap the store has accepted, and the one that the voter has read afterwards. */
@@ -20,11 +20,11 @@ export interface Contender {
   contend(object: string, halves: readonly bigint[]): Promise<Contest>;
 }
 
-/** Some objects are raced for at once, so that the test takes about 25 round trips to the store. */
+/** How many objects are raced for at once, and in how many rounds. The test then takes about 25 round trips to the store. */
 const RACES = { atOnce: 8, rounds: 3 };
 const SWAPS_PER_VOTER = 3;
 
-/** One voter's part in a race. */
+/** Runs one voter's part in a race: it tries to claim the object for each of `halves` at once. */
 export async function contend(
   store: WitnessStore,
   name: string,
@@ -32,16 +32,18 @@ export async function contend(
   signal: AbortSignal,
 ): Promise<Contest> {
   const before = await store.read(name, signal);
-  if (before.kind !== "open") return { isMissing: before.kind === "missing", winners: halfOf(before) };
+  if (before.kind !== "open") return { isMissing: before.kind === "missing", winners: claimingHalf(before) };
   const accepted = await Promise.all(halves.map((half) => store.swap(name, before.version, [half], signal)));
   const after = await store.read(name, signal);
-  const winners = [...halves.filter((_, at) => accepted[at]), ...halfOf(after)];
+  const winners = [...halves.filter((_, index) => accepted[index]), ...claimingHalf(after)];
   return { isMissing: after.kind === "missing", winners };
 }
 
 /**
- * @param prefix Begins the names of the objects, and is used only once.
- * @throws {TwoWinnersError} The store must not be used. Any other error may pass, as when a share was unmounted during the test.
+ * Tests that a store enforces conditional writes, and that all voters share it.
+ *
+ * @param prefix The prefix of the names of the test's objects. It is used only once.
+ * @throws {TwoWinnersError} The store must not be used. Any other error may be temporary, as when a share was unmounted during the test.
  */
 export async function testStore(
   store: WitnessStore,
@@ -61,28 +63,28 @@ export async function testStore(
   // A store that somebody empties meanwhile seems to ignore conditions. So a fault doesn't count if an untouched object is gone too.
   await withObject("untouched", async (untouched) => {
     try {
-      await all([
+      await settleAll([
         withObject("claimed", (name) => testClaimed(store, name, signal)),
         withObject("deleted", (name) => testDeleted(store, name, signal)),
       ]);
     } catch (cause) {
       if (!(cause instanceof UnfitStoreError)) throw cause;
-      const found = await store.read(untouched, signal).catch(() => undefined);
-      throw found?.kind === "missing"
+      const control = await store.read(untouched, signal).catch(() => undefined);
+      throw control?.kind === "missing"
         ? new Error("the store has lost objects during its test", { cause })
         : cause;
     }
   });
   for (let round = 0; round < RACES.rounds; round += 1)
-    await all(
-      Array.from({ length: RACES.atOnce }, (_, at) =>
-        withObject(`${round}-${at}`, (name) => race(name, contenders)),
+    await settleAll(
+      Array.from({ length: RACES.atOnce }, (_, index) =>
+        withObject(`${round}-${index}`, (name) => race(name, contenders)),
       ),
     );
 }
 
 async function testClaimed(store: WitnessStore, name: string, signal: AbortSignal): Promise<void> {
-  const version = await versionOf(store, name, signal);
+  const version = await readOpenVersion(store, name, signal);
   const isClaimed = await store.swap(name, version, [1n], signal);
   const isClaimedAgain = await store.swap(name, version, [2n], signal);
   const ignored = "it ignores the condition of a write (If-Match)";
@@ -90,13 +92,13 @@ async function testClaimed(store: WitnessStore, name: string, signal: AbortSigna
   expect(!isClaimedAgain, ignored);
   expect(!(await store.create(name, signal)), "it ignores the condition of a write (If-None-Match)");
   expect(
-    halfOf(await store.read(name, signal))[0] === 1n,
+    claimingHalf(await store.read(name, signal))[0] === 1n,
     "it doesn't return the claim that was written first",
   );
 }
 
 async function testDeleted(store: WitnessStore, name: string, signal: AbortSignal): Promise<void> {
-  const version = await versionOf(store, name, signal);
+  const version = await readOpenVersion(store, name, signal);
   await store.delete(name, signal);
   expect(
     !(await store.swap(name, version, [1n], signal)) && (await store.read(name, signal)).kind === "missing",
@@ -105,42 +107,42 @@ async function testDeleted(store: WitnessStore, name: string, signal: AbortSigna
 }
 
 async function race(name: string, contenders: readonly Contender[]): Promise<void> {
-  const contests = await Promise.all(
-    contenders.map((contender, place) => {
-      const halves = Array.from({ length: SWAPS_PER_VOTER }, (_, at) =>
-        BigInt(1 + place * SWAPS_PER_VOTER + at),
+  const results = await Promise.all(
+    contenders.map((contender, contenderIndex) => {
+      const halves = Array.from({ length: SWAPS_PER_VOTER }, (_, index) =>
+        BigInt(1 + contenderIndex * SWAPS_PER_VOTER + index),
       );
       return contender.contend(name, halves);
     }),
   );
-  const blind = contenders.filter((_, at) => contests[at]!.isMissing).map((one) => one.name);
-  if (blind.length > 0)
+  const namesWithoutAccess = contenders.filter((_, index) => results[index]!.isMissing).map((contender) => contender.name);
+  if (namesWithoutAccess.length > 0)
     throw new Error(
-      `${blind.join(", ")} can't see the objects of the leader. All voters must share the store`,
+      `${namesWithoutAccess.join(", ")} can't see the objects of the leader. All voters must share the store`,
     );
-  const winners = new Set(contests.flatMap((contest) => contest.winners));
+  const winners = new Set(results.flatMap((result) => result.winners));
   if (winners.size > 1)
     throw new TwoWinnersError("it has accepted two concurrent writes with the same condition");
 }
 
-async function versionOf(store: WitnessStore, name: string, signal: AbortSignal): Promise<string> {
-  const found = await store.read(name, signal);
-  expect(found.kind === "open", "it doesn't return an object that was just created");
-  return found.version;
+async function readOpenVersion(store: WitnessStore, name: string, signal: AbortSignal): Promise<string> {
+  const object = await store.read(name, signal);
+  expect(object.kind === "open", "it doesn't return an object that was just created");
+  return object.version;
 }
 
-function halfOf(object: StoredObject): readonly bigint[] {
+function claimingHalf(object: StoredObject): readonly bigint[] {
   return object.kind === "claimed" ? object.half : [];
 }
 
 /** Waits for all tests also if one fails, so that each has deleted its object. */
-async function all(tests: readonly Promise<void>[]): Promise<void> {
+async function settleAll(tests: readonly Promise<void>[]): Promise<void> {
   await Promise.allSettled(tests);
   await Promise.all(tests);
 }
 
-function expect(holds: boolean, fault: string): asserts holds {
-  if (!holds) throw new UnfitStoreError(fault);
+function expect(condition: boolean, fault: string): asserts condition {
+  if (!condition) throw new UnfitStoreError(fault);
 }
 
 /** The store works, but not as a witness needs it. */

@@ -3,7 +3,7 @@ export const WITNESS_FORMAT = 1;
 /** No voter writes a larger object or note. A larger one counts as unreadable. */
 export const CONTENT_BYTES_MAX = 4096;
 
-/** What a store says about an object. Whatever isn't a whole object of this name counts as missing, and so grants nothing. */
+/** The state of a witness object in a store. Anything that isn't a complete object of this name counts as missing, and so grants nothing. */
 export type StoredObject =
   /** `version` is the condition for a swap. */
   | { readonly kind: "open"; readonly version: string }
@@ -20,7 +20,11 @@ export interface WitnessStore extends AsyncDisposable {
   /** @returns False if an object has this name already. That object stays as it is. */
   create(name: string, signal: AbortSignal): Promise<boolean>;
   read(name: string, signal: AbortSignal): Promise<StoredObject>;
-  /** Stores the claim if the object is still open. A missing object stays missing. @returns False proves nothing: only a read tells who has won. */
+  /**
+   * Compare-and-swap: stores the claim if the object is still open. A missing object stays missing.
+   *
+   * @returns True if the claim was stored. False proves nothing: only a read shows who has won.
+   */
   swap(name: string, version: string, half: readonly bigint[], signal: AbortSignal): Promise<boolean>;
   /** Also deletes its notes. Succeeds also if there is no such object. */
   delete(name: string, signal: AbortSignal): Promise<void>;
@@ -32,7 +36,7 @@ export interface WitnessStore extends AsyncDisposable {
 /**
  * Claims an object for `half` if it is open.
  *
- * @param found What a read has just returned.
+ * @param current What a read has just returned.
  * @returns The object afterwards, which another half may have claimed.
  */
 export async function claimObject(
@@ -40,10 +44,10 @@ export async function claimObject(
   name: string,
   half: readonly bigint[],
   signal: AbortSignal,
-  found?: StoredObject,
+  current?: StoredObject,
 ): Promise<StoredObject> {
-  found ??= await store.read(name, signal);
-  if (found.kind !== "open") return found;
-  const hasWon = await store.swap(name, found.version, half, signal);
+  current ??= await store.read(name, signal);
+  if (current.kind !== "open") return current;
+  const hasWon = await store.swap(name, current.version, half, signal);
   return hasWon ? { kind: "claimed", half } : await store.read(name, signal);
 }

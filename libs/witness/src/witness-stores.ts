@@ -7,14 +7,14 @@ export interface WitnessStoresDependencies {
   readonly open: (address: string) => Promise<WitnessStore>;
 }
 
-/** A request fails after this time. Raft doesn't wait so long, but asks again meanwhile. */
+/** The timeout of a request to a store. Raft doesn't wait that long, but sends new requests meanwhile. */
 export const WITNESS_REQUEST_MS = 10_000;
-/** Two stores are in use during a move. Others were mistyped, or have only old objects. */
+/** The most stores that are kept open. Two are in use while the witness moves. Others were mistyped, or have only old objects. */
 const STORES_MAX = 4;
 
 /** Keeps the stores of the witness open, and gives each use of them a deadline. */
 export class WitnessStores implements Disposable {
-  /** The one that was used last comes last. */
+  /** The open stores by their address, with the most recently used one last. */
   readonly #stores = new Map<string, Promise<WitnessStore>>();
   #isClosed = false;
 
@@ -34,7 +34,7 @@ export class WitnessStores implements Disposable {
         deadline.abort(new Error(`the store has not answered within ${withinMs / 1000} s`));
         reject(deadline.signal.reason as Error);
       });
-      void this.#store(address)
+      void this.#getOrOpen(address)
         .then((store) => work(store, deadline.signal))
         .then(resolve, reject)
         .finally(() => timer.cancel());
@@ -59,7 +59,7 @@ export class WitnessStores implements Disposable {
     for (const address of this.#stores.keys()) this.#drop(address);
   }
 
-  #store(address: string): Promise<WitnessStore> {
+  #getOrOpen(address: string): Promise<WitnessStore> {
     const store =
       this.#stores.get(address) ??
       this.dependencies.open(address).catch((error: unknown) => {

@@ -3,7 +3,7 @@ import type { StoredObject, WitnessStore } from "../src/witness-store";
 /** The notes of each map of objects. Names are never used twice, so those of deleted objects may stay. */
 const NOTES = new WeakMap<object, Map<string, string>>();
 
-/** A store in memory. Several of them may share `objects`, each with its own way there. */
+/** A store in memory. Several of them may share `objects`, each with its own simulated network path. */
 export class MemoryStore implements WitnessStore {
   readonly #notes: Map<string, string>;
 
@@ -12,7 +12,8 @@ export class MemoryStore implements WitnessStore {
     readonly objects = new Map<string, StoredObject>(),
     private readonly travel: <T>(effect: () => T, isRead?: true) => Promise<T> = async (effect) => effect(),
   ) {
-    NOTES.set(objects, (this.#notes = NOTES.get(objects) ?? new Map<string, string>()));
+    this.#notes = NOTES.get(objects) ?? new Map<string, string>();
+    NOTES.set(objects, this.#notes);
   }
 
   create(name: string): Promise<boolean> {

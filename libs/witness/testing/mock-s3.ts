@@ -22,7 +22,7 @@ export interface MockS3 extends AsyncDisposable {
   readonly answered: string[];
 }
 
-interface Answer {
+interface MockResponse {
   readonly status: number;
   readonly body?: string;
   readonly etag?: string;
@@ -32,14 +32,14 @@ interface Answer {
 export async function startMockS3(quirks: S3Quirks = {}): Promise<MockS3> {
   const keys = new Map<string, string>();
   const writtenAt = new Map<string, number>();
-  const answered: string[] = [];
+  const requestLog: string[] = [];
 
-  function serve({ method, url = "", headers }: IncomingMessage, body: string): Answer {
+  function serve({ method, url = "", headers }: IncomingMessage, body: string): MockResponse {
     const { pathname, searchParams } = new URL(url, "http://127.0.0.1");
     const key = pathname.slice("/bucket/".length);
     if (method === "HEAD") return { status: 200 };
     if (key === "")
-      return listOf([...keys.keys()].filter((one) => one.startsWith(searchParams.get("prefix")!)));
+      return listResponse([...keys.keys()].filter((storedKey) => storedKey.startsWith(searchParams.get("prefix")!)));
     const old = keys.get(key);
     if (method === "GET")
       return old === undefined
@@ -67,9 +67,9 @@ export async function startMockS3(quirks: S3Quirks = {}): Promise<MockS3> {
 
   const server = createServer((request, response) => {
     text(request).then(
-      (sent) => {
-        const { status, body, etag } = serve(request, sent);
-        answered.push(`${request.method} ${status}`);
+      (requestBody) => {
+        const { status, body, etag } = serve(request, requestBody);
+        requestLog.push(`${request.method} ${status}`);
         response.writeHead(status, etag === undefined ? {} : { etag }).end(body);
       },
       () => response.destroy(),
@@ -79,7 +79,7 @@ export async function startMockS3(quirks: S3Quirks = {}): Promise<MockS3> {
   return {
     address: `s3://bucket/prefix?endpoint=http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     keys,
-    answered,
+    answered: requestLog,
     [Symbol.asyncDispose]: () =>
       new Promise((resolve) => {
         server.close(() => resolve());
@@ -88,12 +88,12 @@ export async function startMockS3(quirks: S3Quirks = {}): Promise<MockS3> {
   };
 }
 
-function listOf(keys: readonly string[]): Answer {
+function listResponse(keys: readonly string[]): MockResponse {
   const contents = keys.map((key) => `<Contents><Key>${key}</Key></Contents>`).join("");
   return { status: 200, body: `<ListBucketResult>${contents}</ListBucketResult>` };
 }
 
-function failure(status: number, code: string): Answer {
+function failure(status: number, code: string): MockResponse {
   return { status, body: `<Error><Code>${code}</Code><Message>${code}</Message></Error>` };
 }
 

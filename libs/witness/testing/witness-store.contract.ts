@@ -19,68 +19,72 @@ const NOTE_OF_FORMAT_1 =
 
 /** Runs the test of a store as a cluster does, with a voter for each of `stores`. */
 export function testAsVoters(...stores: WitnessStore[]): Promise<void> {
-  const contenders = stores.map((store, at) => ({
-    name: `m${at + 1}`,
+  const contenders = stores.map((store, index) => ({
+    name: `m${index + 1}`,
     contend: (name: string, halves: readonly bigint[]) => contend(store, name, halves, NEVER),
   }));
   return testStore(stores[0]!, "test", contenders, NEVER);
 }
 
-/** @param open Returns the ways of two members to one new, empty store. */
+/**
+ * Defines the tests for every implementation of a witness store.
+ *
+ * @param open Returns the connections of two members to one new, empty store.
+ */
 export function describeWitnessStore(
   title: string,
   open: () => Promise<readonly [WitnessStore, WitnessStore]>,
 ): void {
   describe(`${title} as a witness's store`, () => {
-    let one: WitnessStore, other: WitnessStore;
-    beforeEach(async () => void ([one, other] = await open()));
-    afterEach(() => Promise.all([one, other].map((store) => store[Symbol.asyncDispose]())));
+    let storeA: WitnessStore, storeB: WitnessStore;
+    beforeEach(async () => void ([storeA, storeB] = await open()));
+    afterEach(() => Promise.all([storeA, storeB].map((store) => store[Symbol.asyncDispose]())));
 
     it("gives an object to the first half that claims it, and tells the other one", async () => {
       const half = [0xffff_ffff_ffff_ffffn, 2n];
-      await one.create("object", NEVER);
-      expect(await claimObject(one, "object", half, NEVER)).toEqual({ kind: "claimed", half });
-      expect(await claimObject(other, "object", [3n, 4n], NEVER)).toMatchObject({ kind: "claimed", half });
+      await storeA.create("object", NEVER);
+      expect(await claimObject(storeA, "object", half, NEVER)).toEqual({ kind: "claimed", half });
+      expect(await claimObject(storeB, "object", [3n, 4n], NEVER)).toMatchObject({ kind: "claimed", half });
     });
 
     it("grants nothing for an object that is missing, and doesn't create it", async () => {
-      await one.create("object", NEVER);
-      await one.delete("object", NEVER);
-      await one.delete("object", NEVER);
-      expect(await claimObject(other, "object", [1n], NEVER)).toEqual({ kind: "missing" });
-      expect(await one.read("object", NEVER)).toEqual({ kind: "missing" });
+      await storeA.create("object", NEVER);
+      await storeA.delete("object", NEVER);
+      await storeA.delete("object", NEVER);
+      expect(await claimObject(storeB, "object", [1n], NEVER)).toEqual({ kind: "missing" });
+      expect(await storeA.read("object", NEVER)).toEqual({ kind: "missing" });
     });
 
     it("shows the latest note of each voter to the others, before and after a claim", async () => {
       const second: ProgressNote = { ...NOTE, member: 2n, mark: undefined };
       const later: ProgressNote = { ...NOTE, committed: { term: 4, index: 5 }, isStopped: false };
       const voters = [NOTE.member, 3n, second.member];
-      await one.create("object", NEVER);
-      await writeNote(one, "object", NOTE, NEVER);
-      await writeNote(other, "object", second, NEVER);
-      expect(await readNotes(other, "object", voters, NEVER)).toEqual([NOTE, second]);
-      expect(await claimObject(other, "object", [2n], NEVER)).toEqual({ kind: "claimed", half: [2n] });
-      await writeNote(one, "object", later, NEVER);
-      expect(await readNotes(other, "object", voters, NEVER)).toEqual([later, second]);
-      expect(await one.read("object", NEVER)).toMatchObject({ kind: "claimed", half: [2n] });
+      await storeA.create("object", NEVER);
+      await writeNote(storeA, "object", NOTE, NEVER);
+      await writeNote(storeB, "object", second, NEVER);
+      expect(await readNotes(storeB, "object", voters, NEVER)).toEqual([NOTE, second]);
+      expect(await claimObject(storeB, "object", [2n], NEVER)).toEqual({ kind: "claimed", half: [2n] });
+      await writeNote(storeA, "object", later, NEVER);
+      expect(await readNotes(storeB, "object", voters, NEVER)).toEqual([later, second]);
+      expect(await storeA.read("object", NEVER)).toMatchObject({ kind: "claimed", half: [2n] });
     });
 
     it("deletes the notes of an object with it, and no others", async () => {
       for (const name of ["object", "object-2"]) {
-        await one.create(name, NEVER);
-        for (const member of [1n, 2n]) await one.writeNote(name, member, name, NEVER);
+        await storeA.create(name, NEVER);
+        for (const member of [1n, 2n]) await storeA.writeNote(name, member, name, NEVER);
       }
-      await other.delete("object", NEVER);
+      await storeB.delete("object", NEVER);
       for (const member of [1n, 2n]) {
-        expect(await one.readNote("object", member, NEVER)).toBeUndefined();
-        expect(await one.readNote("object-2", member, NEVER)).toBe("object-2");
+        expect(await storeA.readNote("object", member, NEVER)).toBeUndefined();
+        expect(await storeA.readNote("object-2", member, NEVER)).toBe("object-2");
       }
     });
 
     it("keeps no note of an object that is missing", async () => {
-      await one.writeNote("object", 1n, "late", NEVER);
-      expect(await other.readNote("object", 1n, NEVER)).toBeUndefined();
-      expect(await other.create("object", NEVER)).toBe(true);
+      await storeA.writeNote("object", 1n, "late", NEVER);
+      expect(await storeB.readNote("object", 1n, NEVER)).toBeUndefined();
+      expect(await storeB.create("object", NEVER)).toBe(true);
     });
 
     it("reads a note of format 1, and ignores those that are corrupt or of another format", async () => {
@@ -92,15 +96,15 @@ export function describeWitnessStore(
         NOTE_OF_FORMAT_1.replace('"format":1', '"format":2'),
         NOTE_OF_FORMAT_1.replace('"term":3', '"term":"3"'),
       ];
-      const members = ignored.map((_, at) => BigInt(at + 1));
-      await one.create("object", NEVER);
-      for (const [at, text] of ignored.entries()) await one.writeNote("object", members[at]!, text, NEVER);
-      await one.writeNote("object", NOTE.member, NOTE_OF_FORMAT_1, NEVER);
-      expect(await readNotes(other, "object", [...members, NOTE.member], NEVER)).toEqual([NOTE]);
+      const members = ignored.map((_, index) => BigInt(index + 1));
+      await storeA.create("object", NEVER);
+      for (const [index, text] of ignored.entries()) await storeA.writeNote("object", members[index]!, text, NEVER);
+      await storeA.writeNote("object", NOTE.member, NOTE_OF_FORMAT_1, NEVER);
+      expect(await readNotes(storeB, "object", [...members, NOTE.member], NEVER)).toEqual([NOTE]);
     });
 
     it("passes the test of a store", async () => {
-      await expect(testAsVoters(one, other)).resolves.toBeUndefined();
+      await expect(testAsVoters(storeA, storeB)).resolves.toBeUndefined();
     }, 60_000);
   });
 }

@@ -225,11 +225,7 @@ export class ApplicationConnection {
     else others.add(subject);
   }
 
-  /**
-   * Returns the id of the one subscription that gets the response to this request, or `undefined` if there isn't exactly one.
-   *
-   * @returns `undefined` unless this is a request whose response is for exactly one subscription of this client.
-   */
+  /** Returns the id of the one subscription that gets the response to this request, or `undefined` if there isn't exactly one. */
   #findResponseSid({ words: [subject = ""], reply }: Command): string | undefined {
     if (reply === undefined || !ASCII_SUBJECT.test(subject) || !ASCII_SUBJECT.test(reply)) return undefined;
     return this.#findInboxSid(reply);
@@ -306,7 +302,8 @@ export class ApplicationConnection {
   #keepAliveDuringUpload(): void {
     this.#keepBrokerAlive();
     const now = this.dependencies.clock.now();
-    this.#uploadKeepaliveAt ??= now; if (now - this.#uploadKeepaliveAt < UPLOAD_KEEPALIVE_MS) return;
+    this.#uploadKeepaliveAt ??= now;
+    if (now - this.#uploadKeepaliveAt < UPLOAD_KEEPALIVE_MS) return;
     this.#uploadKeepaliveAt = now;
     this.tell(PING);
   }

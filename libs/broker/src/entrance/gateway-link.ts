@@ -48,11 +48,7 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     return this.#findReceiver(subject, () => false) !== undefined;
   }
 
-  /**
-   * Hands a request to the gateway. Returns false if the gateway doesn't accept it.
-   *
-   * @returns False if the gateway doesn't take the request.
-   */
+  /** Hands a request to the gateway. Returns false if the gateway doesn't accept it. */
   call(message: LinkMessage & { readonly reply: string }, answer: AnswerWriter): boolean {
     const { subject, payload } = message;
     const receive = this.#findReceiver(subject, () =>

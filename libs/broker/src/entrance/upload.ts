@@ -46,16 +46,13 @@ export class Upload implements IncompleteRequest, LargeRequest {
     const { turns: largeRequests, pipe } = this.dependencies;
     this.#isRefused = false;
     if (largeRequests === undefined || bytes <= UNTHROTTLED_BYTES_MAX) return;
-    this.#isWaiting = true; this.#isLarge = true;
+    this.#isWaiting = true;
+    this.#isLarge = true;
     pipe.hold();
     largeRequests.enter(this, bytes, shareOfSender({ address: this.address }));
   }
 
-  /**
-   * Adds a chunk of the payload. Returns the complete payload after its last chunk, unless the message was refused.
-   *
-   * @returns The whole payload after its last piece, unless it was refused.
-   */
+  /** Adds a chunk of the payload. Returns the complete payload after its last chunk, unless the message was refused. */
   add(chunk: Buffer, isLast: boolean): Buffer | undefined {
     if (this.#isRefused) return undefined;
     if (isLast) {

@@ -8,44 +8,44 @@ export interface ReassemblerOptions {
   readonly timeoutMs: number;
   /** Larger messages are refused. The sender knows this limit too. */
   readonly messageBytesMax: number;
-  /** The limit for all incomplete messages together. Beyond it, the sender that holds the most loses its oldest one. */
+  /** The memory limit for all incomplete messages together. Above it, the sender that uses the most memory loses its oldest message. */
   readonly bytesMax: number;
 }
 
 /** A request of which only some parts have arrived. */
 export interface RequestInParts {
-  /** Names its sender. */
+  /** The id of the request's sender. */
   readonly host: string;
   /** Drops the parts, and refuses the request. */
   giveUp(): void;
 }
 
-/** The memory that requests in parts share with the other incomplete requests of a process. */
+/** The memory budget that fragmented requests share with the other incomplete requests of a process. */
 export interface RequestRoom {
-  /** Counts `more` bytes that have arrived, which makes `bytes` in all. May give up this request, or others. */
-  hold(request: RequestInParts, bytes: number, more: number): void;
+  /** Counts `addedBytes` that have just arrived, which makes `bytes` in all. It may give up this request, or others. */
+  hold(request: RequestInParts, bytes: number, addedBytes: number): void;
   release(request: RequestInParts): void;
 }
 
 export interface ReassemblerDependencies {
   readonly clock: Clock;
-  /** Answers a request that is dropped for lack of room. */
+  /** Sends an error response for a request that is dropped for lack of memory. */
   readonly refuse?: (reply: string) => void;
 }
 
-/** What the objects of a message take. */
+/** The estimated memory of the objects that track one message. */
 const OVERHEAD_BYTES = 1024;
 
 interface Sender {
-  /** Ordered by the arrival of the first part. */
-  readonly incomplete: Set<Incomplete>;
+  /** The sender's incomplete messages, ordered by the arrival of their first part. */
+  readonly incomplete: Set<IncompleteMessage>;
   bytes: number;
 }
 
 /** A message with missing parts. */
-class Incomplete implements RequestInParts {
+class IncompleteMessage implements RequestInParts {
   readonly host: string;
-  /** The rest of `whole` takes no memory until it is written. */
+  /** The memory that the message really uses. The rest of `payload` takes no memory until it is written. */
   arrivedBytes = OVERHEAD_BYTES;
   deadline: Instant = Infinity;
   /** From the first part; the other parts don't contain these fields. */
@@ -53,8 +53,8 @@ class Incomplete implements RequestInParts {
   reply: string | undefined = undefined;
   headers: Headers | undefined = undefined;
   readonly whole: Uint8Array;
-  readonly #seen: Uint8Array;
-  #missing: number;
+  readonly #hasPart: Uint8Array;
+  #missingParts: number;
 
   constructor(
     readonly key: string,
@@ -64,12 +64,12 @@ class Incomplete implements RequestInParts {
   ) {
     this.host = fragmenterOf(first);
     this.whole = new Uint8Array(first.bytes);
-    this.#seen = new Uint8Array(first.total);
-    this.#missing = first.total;
+    this.#hasPart = new Uint8Array(first.total);
+    this.#missingParts = first.total;
   }
 
   get complete(): boolean {
-    return this.#missing === 0;
+    return this.#missingParts === 0;
   }
 
   agrees(fragment: Fragment): boolean {
@@ -82,12 +82,12 @@ class Incomplete implements RequestInParts {
    * follows from the total size.
    */
   add({ part, total, bytes }: Fragment, payload: Uint8Array): void {
-    if (this.#seen[part] === 1) return;
+    if (this.#hasPart[part] === 1) return;
     const offset = part === total - 1 ? bytes - payload.length : part * payload.length;
     if (offset < 0 || offset + payload.length > bytes) return;
     this.whole.set(payload, offset);
-    this.#seen[part] = 1;
-    this.#missing -= 1;
+    this.#hasPart[part] = 1;
+    this.#missingParts -= 1;
   }
 }
 
@@ -96,7 +96,7 @@ class Incomplete implements RequestInParts {
  * messages that a broker loses.
  */
 export class Reassembler {
-  readonly #incomplete = new Map<string, Incomplete>();
+  readonly #incomplete = new Map<string, IncompleteMessage>();
   readonly #senders = new Map<string, Sender>();
   readonly #deadlines: DeadlineTimer;
   #bytes = 0;
@@ -123,16 +123,16 @@ export class Reassembler {
    * Adds a copy of one part.
    *
    * @param scope Separates receivers that get the same parts, such as two subscriptions of one client.
-   * @param room Given if the message is a request.
-   * @returns The whole message if this was its last missing part. Its payload has its own memory.
+   * @param budget The memory budget, if the message is a request.
+   * @returns The complete message if this was its last missing part. Its payload has its own memory.
    */
   add(
     scope: string,
     fragment: Fragment,
     message: InboundMessage,
-    room?: RequestRoom,
+    budget?: RequestRoom,
   ): InboundMessage | undefined {
-    const incomplete = this.#find(`${scope} ${fragment.id}`, fragment, room);
+    const incomplete = this.#findOrCreate(`${scope} ${fragment.id}`, fragment, budget);
     if (incomplete === undefined) return undefined;
     if (fragment.part === 0) {
       incomplete.subject = message.subject;
@@ -144,8 +144,11 @@ export class Reassembler {
       // Each part restarts the timeout, because a large message may take long on a slow connection.
       incomplete.deadline = this.dependencies.clock.now() + this.options.timeoutMs;
       this.#deadlines.setBy(incomplete.deadline);
-      const more = message.payload.length + headerBytesOf(message.headers);
-      room?.hold(incomplete, (incomplete.arrivedBytes += more), more);
+      const addedBytes = message.payload.length + headerBytesOf(message.headers);
+      if (budget !== undefined) {
+        incomplete.arrivedBytes += addedBytes;
+        budget.hold(incomplete, incomplete.arrivedBytes, addedBytes);
+      }
       while (this.#bytes > this.options.bytesMax) this.#oldestOfLargestSender().giveUp();
       return undefined;
     }
@@ -154,8 +157,8 @@ export class Reassembler {
       this.#dropped += 1;
       return undefined;
     }
-    const { subject, reply, headers, whole } = incomplete;
-    return { subject, reply, headers, payload: whole, isLasting: true };
+    const { subject, reply, headers, whole: payload } = incomplete;
+    return { subject, reply, headers, payload, isLasting: true };
   }
 
   /** True if more parts of this message are expected. */
@@ -168,16 +171,16 @@ export class Reassembler {
     this.#deadlines.cancel();
   }
 
-  #find(key: string, fragment: Fragment, room: RequestRoom | undefined): Incomplete | undefined {
-    const known = this.#incomplete.get(key);
-    if (known !== undefined) return known.agrees(fragment) ? known : undefined;
+  #findOrCreate(key: string, fragment: Fragment, budget: RequestRoom | undefined): IncompleteMessage | undefined {
+    const existing = this.#incomplete.get(key);
+    if (existing !== undefined) return existing.agrees(fragment) ? existing : undefined;
     if (fragment.bytes > this.options.messageBytesMax) {
       this.#dropped += 1;
       return undefined;
     }
-    const incomplete: Incomplete = new Incomplete(key, fragment, room, () => {
+    const incomplete: IncompleteMessage = new IncompleteMessage(key, fragment, budget, () => {
       this.#drop(incomplete);
-      if (room !== undefined && incomplete.reply !== undefined) this.dependencies.refuse?.(incomplete.reply);
+      if (budget !== undefined && incomplete.reply !== undefined) this.dependencies.refuse?.(incomplete.reply);
     });
     const sender = this.#senders.get(incomplete.host) ?? { incomplete: new Set(), bytes: 0 };
     this.#senders.set(incomplete.host, sender);
@@ -188,7 +191,7 @@ export class Reassembler {
     return incomplete;
   }
 
-  #oldestOfLargestSender(): Incomplete {
+  #oldestOfLargestSender(): IncompleteMessage {
     let largest: Sender | undefined;
     for (const sender of this.#senders.values()) if (sender.bytes > (largest?.bytes ?? 0)) largest = sender;
     return largest!.incomplete.values().next().value!;
@@ -205,12 +208,12 @@ export class Reassembler {
     this.#deadlines.setBy(next, this.options.timeoutMs / 32);
   }
 
-  #drop(incomplete: Incomplete): void {
+  #drop(incomplete: IncompleteMessage): void {
     this.#remove(incomplete);
     this.#dropped += 1;
   }
 
-  #remove(incomplete: Incomplete): void {
+  #remove(incomplete: IncompleteMessage): void {
     if (!this.#incomplete.delete(incomplete.key)) return;
     const sender = this.#senders.get(incomplete.host)!;
     sender.incomplete.delete(incomplete);
@@ -223,6 +226,6 @@ export class Reassembler {
 
 export function withoutFragment(headers: Headers | undefined): Headers | undefined {
   if (headers === undefined) return undefined;
-  const { [FRAGMENT_HEADER]: _fragment, ...rest } = headers;
-  return Object.keys(rest).length === 0 ? undefined : rest;
+  const { [FRAGMENT_HEADER]: _fragment, ...otherHeaders } = headers;
+  return Object.keys(otherHeaders).length === 0 ? undefined : otherHeaders;
 }

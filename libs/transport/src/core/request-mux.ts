@@ -31,7 +31,7 @@ export interface RequestMuxDependencies {
   readonly reassembler: Reassembler;
 }
 
-type NoAnswer = Extract<RequestResult, { readonly kind: "no-answer" }>["why"];
+type NoResponseReason = Extract<RequestResult, { readonly kind: "no-answer" }>["why"];
 
 interface PendingRequest {
   readonly token: string;
@@ -43,13 +43,13 @@ interface PendingRequest {
 }
 
 /**
- * Assigns answers to requests. Each request has its own reply subject, and one wildcard subscription receives them
+ * Matches responses to requests. Each request has its own reply subject, and one wildcard subscription receives them
  * all. A subscription, promise or timer per request would cost more than the rest of the round trip.
  */
 export class RequestMux {
   readonly #pending = new Map<string, PendingRequest>();
   readonly #deadlines: DeadlineTimer;
-  #sent = 0;
+  #requestCount = 0;
 
   constructor(
     private readonly options: RequestMuxOptions,
@@ -67,16 +67,16 @@ export class RequestMux {
   ): void {
     const { link, fragmenter, scheduler } = this.dependencies;
     const { messageBytesMax } = this.options;
-    const isWhole = !fragmenter.mustSplit(payload) || link.carriesWhole?.(subject, payload.length) === true;
+    const isUnfragmented = !fragmenter.mustSplit(payload) || link.carriesWhole?.(subject, payload.length) === true;
     if (payload.length > messageBytesMax) throw new MessageTooLargeError(payload.length, messageBytesMax);
     if (!link.connected || this.#pending.size >= this.options.requestsMax) {
       scheduler.post(() => callback({ kind: "not-sent" }));
       return;
     }
     // Copied, because the other parts are sent later and the caller may reuse its buffer.
-    const parts = isWhole ? NO_PARTS : fragmenter.split(copyOf(payload), true);
+    const parts = isUnfragmented ? NO_PARTS : fragmenter.split(copyOf(payload), true);
     const token = this.#nextToken;
-    this.#expectAnswer(token, subject, options, callback, isWhole ? parts : parts.slice(1));
+    this.#expectAnswer(token, subject, options, callback, isUnfragmented ? parts : parts.slice(1));
     const first = parts[0];
     const sent = link.send(
       subject,
@@ -106,7 +106,7 @@ export class RequestMux {
   }
 
   get #nextToken(): string {
-    return `r.${this.#sent.toString(36)}`;
+    return `r.${this.#requestCount.toString(36)}`;
   }
 
   #expectAnswer(
@@ -114,11 +114,11 @@ export class RequestMux {
     subject: string,
     { timeoutMs }: RequestOptions,
     callback: PendingRequest["callback"],
-    rest: PendingRequest["rest"],
+    remainingParts: PendingRequest["rest"],
   ): void {
-    this.#sent += 1;
+    this.#requestCount += 1;
     const deadline = this.dependencies.clock.now() + timeoutMs;
-    this.#pending.set(token, { token, subject, callback, rest, deadline });
+    this.#pending.set(token, { token, subject, callback, rest: remainingParts, deadline });
     this.#deadlines.setBy(deadline, DEADLINE_SPACING_MS);
   }
 
@@ -127,28 +127,28 @@ export class RequestMux {
     const request = this.#pending.get(token);
     if (request === undefined) return;
     const headers = message.headers;
-    if (headers === undefined && message.payload.length > 0) return this.#answer(request, message, undefined);
+    if (headers === undefined && message.payload.length > 0) return this.#finishWithResponse(request, message, undefined);
     if (message.payload.length === 0 && message.noResponders)
       return this.#finish(request, { kind: "no-responders" });
     // A request without further parts is accepted only if it has `ECHO_HEADERS`.
     if (headers?.[ACCEPT_HEADER] !== undefined && request.rest.length > 0)
-      return this.#sendRest(request, headers[ACCEPT_HEADER], message.reply);
+      return this.#sendRemainingParts(request, headers[ACCEPT_HEADER], message.reply);
     const header = headers?.[FRAGMENT_HEADER];
-    if (header === undefined) return this.#answer(request, message, headers);
-    const heldBytes = heldBytesOf(headers);
-    if (heldBytes !== undefined) return this.#fetch(request, heldBytes, message);
+    if (header === undefined) return this.#finishWithResponse(request, message, headers);
+    const deferredBytes = heldBytesOf(headers);
+    if (deferredBytes !== undefined) return this.#fetchDeferred(request, deferredBytes, message);
     const fragment = decodeFragment(header);
     if (fragment === undefined) return;
-    const whole = this.dependencies.reassembler.add(token, fragment, message);
-    if (whole !== undefined) this.#answer(request, whole, whole.headers);
+    const reassembled = this.dependencies.reassembler.add(token, fragment, message);
+    if (reassembled !== undefined) this.#finishWithResponse(request, reassembled, reassembled.headers);
   }
 
   /** Ends all current requests. New ones that callbacks start meanwhile are not affected. */
-  failAll(why: NoAnswer): void {
+  failAll(why: NoResponseReason): void {
     for (const request of [...this.#pending.values()]) this.#finish(request, { kind: "no-answer", why });
   }
 
-  /** Ends the current requests to these subjects. Some of them may have taken another way, and still be answered. */
+  /** Fails the pending requests to these subjects, because their path has broken. Some of them may have taken another path, and still be executed. */
   answerersLost(subjects: ReadonlySet<string>): void {
     for (const request of [...this.#pending.values()])
       if (subjects.has(request.subject)) this.#finish(request, { kind: "no-answer", why: "disconnected" });
@@ -165,7 +165,7 @@ export class RequestMux {
     this.#deadlines.cancel();
   }
 
-  #answer(
+  #finishWithResponse(
     request: PendingRequest,
     { payload, isLasting = false, parcel }: Pick<InboundMessage, "payload" | "isLasting" | "parcel">,
     headers: Headers | undefined,
@@ -173,19 +173,19 @@ export class RequestMux {
     this.#finish(request, { kind: "answer", payload, headers, isLasting, parcel });
   }
 
-  /** The timeout no longer applies to the response as a whole, only to each of its parts. */
-  #fetch(request: PendingRequest, bytes: number, { reply, headers }: LinkMessage): void {
+  /** Fetches a deferred response part by part. The timeout then no longer applies to the response as a whole, only to each of its parts. */
+  #fetchDeferred(request: PendingRequest, bytes: number, { reply, headers }: LinkMessage): void {
     if (reply === undefined) return;
     request.deadline = Infinity;
-    const ask = this.request.bind(this);
-    fetchHeld({ subject: reply, bytes }, ask, this.dependencies.clock, (whole) => {
-      if (whole === undefined) this.#finish(request, { kind: "no-answer", why: "timeout" });
-      else this.#answer(request, { payload: whole, isLasting: true }, withoutFragment(headers));
+    const sendRequest = this.request.bind(this);
+    fetchHeld({ subject: reply, bytes }, sendRequest, this.dependencies.clock, (payload) => {
+      if (payload === undefined) this.#finish(request, { kind: "no-answer", why: "timeout" });
+      else this.#finishWithResponse(request, { payload, isLasting: true }, withoutFragment(headers));
     });
   }
 
   /** Each receiver that accepts the request gets the other parts. Usually there is one. */
-  #sendRest(request: PendingRequest, id: string, to: string | undefined): void {
+  #sendRemainingParts(request: PendingRequest, id: string, to: string | undefined): void {
     if (to === undefined) return;
     for (const { fragment, payload } of request.rest) {
       if (fragment.id !== id) return;

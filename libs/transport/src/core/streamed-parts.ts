@@ -1,21 +1,21 @@
 import { JoinedBytes } from "@quorate/base";
 import type { AnswerStream } from "../transport";
 
-/** A requester has at most this many parts on their way. So many stay after they were sent, because it may ask for them again. */
+/** The most parts that a requester has in flight. That many are kept after they were sent, because it may request them again. */
 export const WINDOW_PARTS = 8;
 
 type Send = (part: Uint8Array) => void;
 
-/** Reads the parts of a held answer from a stream when they are asked for, and keeps only a window of them. */
+/** Reads the parts of a deferred response from a stream when they are requested, and keeps only a window of them. */
 export class StreamedParts {
-  /** By their number. */
+  /** The parts that are in memory, by their index. */
   readonly #parts = new Map<number, { readonly bytes: Uint8Array; isSent: boolean }>();
   readonly #waiting = new Map<number, Send>();
   #readParts = 0;
   #firstUnsent = 0;
-  /** What was read beyond the last part. */
-  #rest: Uint8Array[] = [];
-  #restBytes = 0;
+  /** The chunks that were read from the stream, and are not in a part yet. */
+  #buffered: Uint8Array[] = [];
+  #bufferedBytes = 0;
   #isReading = false;
   #isServing = false;
 
@@ -41,11 +41,15 @@ export class StreamedParts {
     this.stream.close();
   }
 
-  /** The stream may call back at once. The loop that already runs goes on then. */
+  /** Reads and sends parts until all requests are served or a read is pending. If the stream calls back synchronously, the loop that already runs goes on. */
   #serve(): void {
     if (this.#isServing) return;
     this.#isServing = true;
-    for (this.#sendReady(); this.#waiting.size > 0 && !this.#isReading; this.#sendReady()) this.#read();
+    this.#sendReady();
+    while (this.#waiting.size > 0 && !this.#isReading) {
+      this.#read();
+      this.#sendReady();
+    }
     this.#isServing = false;
   }
 
@@ -64,24 +68,24 @@ export class StreamedParts {
     }
   }
 
-  /** Makes the next part, or reads a piece of it. */
+  /** Builds the next part from the buffered chunks, or reads another chunk for it. */
   #read(): void {
     const length = Math.min(this.partBytes, this.stream.length - this.#readParts * this.partBytes);
-    if (this.#restBytes >= length) {
-      const rest = new JoinedBytes(this.#rest);
-      this.#parts.set(this.#readParts, { bytes: rest.subarray(0, length), isSent: false });
+    if (this.#bufferedBytes >= length) {
+      const buffered = new JoinedBytes(this.#buffered);
+      this.#parts.set(this.#readParts, { bytes: buffered.subarray(0, length), isSent: false });
       this.#readParts += 1;
-      this.#restBytes -= length;
-      // Reading stops as soon as a part is full, so only the last piece can have more.
-      const last = this.#rest.at(-1)!;
-      this.#rest = [last.subarray(last.length - this.#restBytes)];
+      this.#bufferedBytes -= length;
+      // Reading stops as soon as a part is full, so only the last chunk can have more.
+      const last = this.#buffered.at(-1)!;
+      this.#buffered = [last.subarray(last.length - this.#bufferedBytes)];
       return;
     }
     this.#isReading = true;
-    this.stream.next((piece) => {
+    this.stream.next((chunk) => {
       this.#isReading = false;
-      this.#rest.push(piece);
-      this.#restBytes += piece.length;
+      this.#buffered.push(chunk);
+      this.#bufferedBytes += chunk.length;
       this.#serve();
     });
   }

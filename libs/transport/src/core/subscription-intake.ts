@@ -39,7 +39,7 @@ export class SubscriptionIntake {
     if (fragment !== undefined) this.#receivePart(fragment, message);
   };
 
-  /** Takes a part of a request whose first part came by the subscription, and nothing else. */
+  /** Accepts a further part of a request whose first part came through the subscription, and ignores everything else. */
   readonly receiveFurtherPart = (message: LinkMessage): void => {
     const fragment = decodeFragment(message.headers?.[FRAGMENT_HEADER] ?? "");
     if (fragment === undefined || fragment.part === 0) return;
@@ -47,9 +47,9 @@ export class SubscriptionIntake {
   };
 
   #receivePart(fragment: Fragment, message: InboundMessage): void {
-    const { scope, handler, room } = this.options;
-    const whole = this.reassembler.add(scope, fragment, message, room);
-    if (whole !== undefined) return handler(whole);
+    const { scope, handler, room: budget } = this.options;
+    const reassembled = this.reassembler.add(scope, fragment, message, budget);
+    if (reassembled !== undefined) return handler(reassembled);
     if (!fragment.offered || message.reply === undefined) return;
     const headers = acceptHeaders(fragment.id, message.reply);
     this.link.send(message.reply, EMPTY_BYTES, `${this.link.inbox}.${scope}`, headers);

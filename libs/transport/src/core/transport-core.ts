@@ -29,13 +29,13 @@ import { SubscriptionIntake } from "./subscription-intake";
 export interface TransportCoreOptions {
   /** Larger payloads are sent in parts of this size. Default 512 KiB: half of a broker's usual limit. */
   readonly fragmentBytes?: number;
-  /** The maximum message size. Only answers may be larger. Default {@link MESSAGE_BYTES_MAX}. */
+  /** The maximum message size. Only responses may be larger. Default {@link MESSAGE_BYTES_MAX}. */
   readonly messageBytesMax?: number;
   /** Milliseconds without a new part after which an incomplete message is dropped. Default 30,000, so that a slow link has time for a part. */
   readonly reassemblyTimeoutMs?: number;
   /** The maximum memory for incomplete messages together. Default: four messages of the maximum size. */
   readonly reassemblyBytesMax?: number;
-  /** Counts the requests that have arrived only in part. With it, one that is dropped for lack of room gets an error as its response. */
+  /** The memory budget for requests that have arrived only in part. With it, a request that is dropped for lack of memory gets an error response. */
   readonly requestRoom?: RequestRoom | undefined;
   /** The maximum number of unanswered requests. Further ones end as "not-sent". Default 65,536. */
   readonly requestsMax?: number;
@@ -57,7 +57,7 @@ export const DEFAULT_FRAGMENT_BYTES = 512 * 1024;
 /** By default, a broker disconnects a client with more unread data than this (`max_pending`). */
 export const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
-/** A requester doesn't say when it has all parts, and may ask for the last ones again. They are kept for this many streams. */
+/** The number of finished streams whose last parts are kept. A requester doesn't say when it has all parts, and may request the last ones again. */
 const ENDED_STREAMS_MAX = 2;
 
 /**
@@ -72,18 +72,18 @@ export class TransportCore implements Transport {
   readonly #clock: Clock;
   readonly #fragmenter: Fragmenter;
   readonly #reassembler: Reassembler;
-  readonly #requestRoom: RequestRoom | undefined;
+  readonly #requestMemoryBudget: RequestRoom | undefined;
   readonly #mux: RequestMux;
-  readonly #paced: PacedAnswers;
+  readonly #pacedResponses: PacedAnswers;
   /** The scopes of the streams that have ended last. */
   readonly #endedStreams: string[] = [];
-  readonly #intakes = new Map<string, Pick<SubscriptionIntake, "receive" | "close">>();
+  readonly #receivers = new Map<string, Pick<SubscriptionIntake, "receive" | "close">>();
   readonly #instanceSubjects: InstanceSubjects;
   readonly #messageBytesMax: number;
   readonly #listeners = new Set<(status: TransportStatus) => void>();
   readonly #acceptsReply: (reply: string, subject: string) => boolean;
   #inbox: Inbox;
-  #subscribed = 0;
+  #scopeCount = 0;
   #status: TransportStatus;
 
   constructor(options: TransportCoreOptions, dependencies: TransportCoreDependencies) {
@@ -107,12 +107,12 @@ export class TransportCore implements Transport {
         refuse: (reply) => link.send(reply, EMPTY_BYTES, undefined, serviceErrorHeaders(NO_ROOM)),
       },
     );
-    this.#requestRoom = options.requestRoom;
+    this.#requestMemoryBudget = options.requestRoom;
     this.#mux = new RequestMux(
       { requestsMax: options.requestsMax ?? 65_536, messageBytesMax: this.#messageBytesMax },
       { ...dependencies, fragmenter: this.#fragmenter, reassembler: this.#reassembler },
     );
-    this.#paced = new PacedAnswers(link, dependencies.clock);
+    this.#pacedResponses = new PacedAnswers(link, dependencies.clock);
     this.#acceptsReply = (reply, subject) =>
       isSendable(reply) && options.acceptsReply?.(reply, subject) !== false;
     this.#instanceSubjects = new InstanceSubjects(link, dependencies.clock, this.#acceptsReply);
@@ -129,9 +129,9 @@ export class TransportCore implements Transport {
   }
 
   onStatus(listener: (status: TransportStatus) => void): Subscription {
-    const own = (status: TransportStatus): void => listener(status); // a new function each time, so that the same listener can be added twice
-    this.#listeners.add(own);
-    return { unsubscribe: () => void this.#listeners.delete(own) };
+    const wrapper = (status: TransportStatus): void => listener(status); // a new function each time, so that the same listener can be added twice
+    this.#listeners.add(wrapper);
+    return { unsubscribe: () => void this.#listeners.delete(wrapper) };
   }
 
   isDirect(subject: string): boolean {
@@ -139,11 +139,11 @@ export class TransportCore implements Transport {
   }
 
   publish(subject: string, payload: Uint8Array, options?: PublishOptions): boolean {
-    if (options?.whole === true) return this.#publishWhole(subject, payload, options);
+    if (options?.whole === true) return this.#publishUnfragmented(subject, payload, options);
     const { length } = payload;
     if (!this.#fragmenter.mustSplit(payload) || this.#link.carriesWhole?.(subject, length) === true)
       return this.#link.send(subject, payload, options?.reply, options?.headers, options?.lasting);
-    if (payload.length > this.#messageBytesMax) return this.#hold(subject, payload, options);
+    if (payload.length > this.#messageBytesMax) return this.#publishDeferred(subject, payload, options);
     return this.#fragmenter.split(payload, false).every((part) => this.#sendPart(subject, part, options));
   }
 
@@ -153,15 +153,15 @@ export class TransportCore implements Transport {
     options: Pick<PublishOptions, "headers" | "whole">,
     sent: (isUnused: boolean) => void,
   ): boolean {
-    if (!this.#link.connected || (options.whole === true && !this.#fitsWhole(payload, options))) return false;
+    if (!this.#link.connected || (options.whole === true && !this.#fitsInOneMessage(payload, options))) return false;
     if (options.whole === true || payload.length <= this.#messageBytesMax)
-      this.#paced.add(subject, this.#sending(subject, payload, options), () => sent(true));
-    else if (this.#hold(subject, payload, options)) sent(false);
+      this.#pacedResponses.add(subject, this.#sendSteps(subject, payload, options), () => sent(true));
+    else if (this.#publishDeferred(subject, payload, options)) sent(false);
     else return false;
     return true;
   }
 
-  *#sending(subject: string, payload: ByteSource, options: PublishOptions): Sending {
+  *#sendSteps(subject: string, payload: ByteSource, options: PublishOptions): Sending {
     if (options.whole === true || !this.#fragmenter.mustSplit(payload)) {
       if (this.publish(subject, payload.subarray(0, payload.length), options)) yield payload.length;
       return;
@@ -179,42 +179,42 @@ export class TransportCore implements Transport {
       : this.#link.send(subject, payload, undefined, header);
   }
 
-  #publishWhole(subject: string, payload: Uint8Array, options: PublishOptions): boolean {
+  #publishUnfragmented(subject: string, payload: Uint8Array, options: PublishOptions): boolean {
     return (
-      this.#fitsWhole(payload, options) && this.#link.send(subject, payload, options.reply, options.headers)
+      this.#fitsInOneMessage(payload, options) && this.#link.send(subject, payload, options.reply, options.headers)
     );
   }
 
-  #fitsWhole({ length }: ByteSource, { headers }: PublishOptions): boolean {
+  #fitsInOneMessage({ length }: ByteSource, { headers }: PublishOptions): boolean {
     return length + headerBytesOf(headers) <= (this.wholeBytesMax ?? Infinity);
   }
 
   publishStream(subject: string, stream: AnswerStream, options: Pick<PublishOptions, "headers">): boolean {
-    const scope = this.#takeScope("s");
+    const scope = this.#nextScope("s");
     const parts = new StreamedParts(stream, this.#fragmenter.options.fragmentBytes, () => {
       stream.close();
       this.#endedStreams.push(scope);
-      if (this.#endedStreams.length > ENDED_STREAMS_MAX) this.#closeIntake(this.#endedStreams.shift()!);
+      if (this.#endedStreams.length > ENDED_STREAMS_MAX) this.#removeReceiver(this.#endedStreams.shift()!);
     });
     return this.#announce(subject, { scope, parts, bytes: stream.length }, options);
   }
 
-  #hold(subject: string, payload: ByteSource, options: PublishOptions | undefined): boolean {
+  #publishDeferred(subject: string, payload: ByteSource, options: PublishOptions | undefined): boolean {
     const parts = partsOf(payload, this.#fragmenter.options.fragmentBytes);
-    return this.#announce(subject, { scope: this.#takeScope("s"), parts, bytes: payload.length }, options);
+    return this.#announce(subject, { scope: this.#nextScope("s"), parts, bytes: payload.length }, options);
   }
 
-  /** Only a requester can fetch the parts. */
+  /** Announces a deferred response, and serves its parts. Returns false unless `subject` is the reply subject of a request, because only a requester can fetch the parts. */
   #announce(
     subject: string,
     { scope, parts, bytes }: { readonly scope: string; readonly parts: HeldParts; readonly bytes: number },
     options: PublishOptions | undefined,
   ): boolean {
     if (!isAnswerSubject(subject)) return false;
-    const held = new AnswerPartServer({ parts, inbox: inboxOf(subject) }, this.#link, this.#clock, () =>
-      this.#closeIntake(scope),
+    const server = new AnswerPartServer({ parts, inbox: inboxOf(subject) }, this.#link, this.#clock, () =>
+      this.#removeReceiver(scope),
     );
-    this.#intakes.set(scope, held);
+    this.#receivers.set(scope, server);
     const headers = { ...options?.headers, ...announceHeld(bytes) };
     return this.#link.send(subject, EMPTY_BYTES, `${this.#link.inbox}.${scope}`, headers);
   }
@@ -224,7 +224,7 @@ export class TransportCore implements Transport {
     handler: (message: InboundMessage) => void,
     options?: SubscribeOptions,
   ): Subscription {
-    const { receive, close } = this.#openReceiver(handler, options?.instance);
+    const { receive, close } = this.#openHandler(handler, options?.instance);
     const subscription = this.#link.subscribe(subject, options?.queue, receive);
     return {
       unsubscribe: () => {
@@ -235,13 +235,13 @@ export class TransportCore implements Transport {
   }
 
   openInbox(handler: (message: InboundMessage) => void): Inbox {
-    const { scope } = this.#openIntake(handler, "i");
+    const { scope } = this.#addReceiver(handler, "i");
     const link = this.#link;
     return {
       get subject() {
         return `${link.inbox}.${scope}`;
       },
-      unsubscribe: () => this.#closeIntake(scope),
+      unsubscribe: () => this.#removeReceiver(scope),
     };
   }
 
@@ -269,19 +269,19 @@ export class TransportCore implements Transport {
 
   async serve(definition: ServiceDefinition): Promise<ServiceHandle> {
     const closers: (() => void)[] = [];
-    let served: LinkServiceHandle | undefined = undefined;
+    let linkService: LinkServiceHandle | undefined = undefined;
     const endpoints = definition.endpoints.map(({ handler, instance, ...endpoint }) => {
-      const failed = (why: string): void => served?.countError(endpoint.name, why);
+      const failed = (why: string): void => linkService?.countError(endpoint.name, why);
       const count = (handle: () => void): void =>
-        served === undefined ? handle() : served.countRequest(endpoint.name, handle);
-      const { receive, close } = this.#openReceiver((message) => handler(message, failed), instance, count);
+        linkService === undefined ? handle() : linkService.countRequest(endpoint.name, handle);
+      const { receive, close } = this.#openHandler((message) => handler(message, failed), instance, count);
       closers.push(close);
       return { ...endpoint, receive };
     });
-    served = await this.#link.serve({ ...definition, endpoints, acceptsReply: this.#acceptsReply });
+    linkService = await this.#link.serve({ ...definition, endpoints, acceptsReply: this.#acceptsReply });
     return {
       stop: async () => {
-        await served?.stop(); // messages that have arrived are still handled
+        await linkService?.stop(); // messages that have arrived are still handled
         for (const close of closers) close();
       },
     };
@@ -292,7 +292,7 @@ export class TransportCore implements Transport {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#paced.finish();
+    this.#pacedResponses.finish();
     await this.#link.close();
     this.#statusChanged("closed");
   }
@@ -307,9 +307,9 @@ export class TransportCore implements Transport {
 
   #end(): void {
     this.#reassembler.close();
-    this.#paced.abandon();
-    for (const intake of this.#intakes.values()) intake.close();
-    this.#intakes.clear();
+    this.#pacedResponses.abandon();
+    for (const receiver of this.#receivers.values()) receiver.close();
+    this.#receivers.clear();
   }
 
   #subscribeInbox(): Inbox {
@@ -343,9 +343,9 @@ export class TransportCore implements Transport {
   readonly #receivePrivate = (message: LinkMessage): void => {
     const token = message.subject.slice(this.#inbox.subject.length + 1);
     if (token.startsWith("r.")) return this.#mux.receive(token, message);
-    const intake = this.#intakes.get(token);
-    if (intake === undefined) this.#instanceSubjects.receive(token, message);
-    else intake.receive(message);
+    const receiver = this.#receivers.get(token);
+    if (receiver === undefined) this.#instanceSubjects.receive(token, message);
+    else receiver.receive(message);
   };
 
   /**
@@ -353,56 +353,56 @@ export class TransportCore implements Transport {
    *
    * @param count Runs the handling of a request to an instance subject, which the link doesn't count.
    */
-  #openReceiver(
+  #openHandler(
     handler: (message: InboundMessage) => void,
     instance: InstanceOptions | undefined,
     count = (handle: () => void): void => handle(),
   ): { readonly receive: LinkReceiver; readonly close: () => void } {
-    const { scope, intake } = this.#openIntake(handler);
-    if (instance === undefined) return { receive: intake.receive, close: () => this.#closeIntake(scope) };
-    const own = this.#instanceSubjects.serve(instance, (message) => count(() => intake.receive(message)));
+    const { scope, intake: receiver } = this.#addReceiver(handler);
+    if (instance === undefined) return { receive: receiver.receive, close: () => this.#removeReceiver(scope) };
+    const instanceSubscription = this.#instanceSubjects.serve(instance, (message) => count(() => receiver.receive(message)));
     return {
       receive: (message) => {
-        if (!own.receiveFromGroup(message)) intake.receive(message);
+        if (!instanceSubscription.receiveFromGroup(message)) receiver.receive(message);
       },
       close: () => {
-        own.unsubscribe();
-        this.#closeIntake(scope);
+        instanceSubscription.unsubscribe();
+        this.#removeReceiver(scope);
       },
     };
   }
 
-  #openIntake(
+  #addReceiver(
     handler: (message: InboundMessage) => void,
     kind: "s" | "i" = "s",
   ): {
     readonly scope: string;
     readonly intake: SubscriptionIntake;
   } {
-    const scope = this.#takeScope(kind);
-    const intake = new SubscriptionIntake(
+    const scope = this.#nextScope(kind);
+    const receiver = new SubscriptionIntake(
       {
         scope,
         handler,
         acceptsReply: this.#acceptsReply,
-        room: kind === "s" ? this.#requestRoom : undefined,
+        room: kind === "s" ? this.#requestMemoryBudget : undefined,
       },
       this.#link,
       this.#reassembler,
     );
     // Applications may send to `s.<n>`. A whole message there would get around the broker's permissions for the subscription.
-    const receive = kind === "i" ? intake.receive : intake.receiveFurtherPart;
-    this.#intakes.set(scope, { receive, close: () => intake.close() });
-    return { scope, intake };
+    const receive = kind === "i" ? receiver.receive : receiver.receiveFurtherPart;
+    this.#receivers.set(scope, { receive, close: () => receiver.close() });
+    return { scope, intake: receiver };
   }
 
-  #takeScope(kind: "s" | "i"): string {
-    this.#subscribed += 1;
-    return `${kind}.${(this.#subscribed - 1).toString(36)}`;
+  #nextScope(kind: "s" | "i"): string {
+    this.#scopeCount += 1;
+    return `${kind}.${(this.#scopeCount - 1).toString(36)}`;
   }
 
-  #closeIntake(scope: string): void {
-    this.#intakes.get(scope)?.close();
-    this.#intakes.delete(scope);
+  #removeReceiver(scope: string): void {
+    this.#receivers.get(scope)?.close();
+    this.#receivers.delete(scope);
   }
 }

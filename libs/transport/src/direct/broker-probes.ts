@@ -1,39 +1,39 @@
-const PROBE_MS = 1000;
-const LOST_MAX = 3;
+const PROBE_INTERVAL_MS = 1000;
+const LOST_PROBES_MAX = 3;
 
 /**
- * Decides when to probe the way through the brokers to the other side of a direct connection, and when that way counts as broken.
+ * Decides when to probe the path through the brokers to the other side of a direct connection, and when that path counts as broken.
  *
- * It counts probes, not time, and only those during which the other side sent something directly. So a process that stands still on a
- * busy machine keeps its connections, on either side.
+ * It counts probes, not time, and only those during which the other side sent something directly. So a process that is stalled on a busy machine keeps its connections, on either side.
  */
 export class BrokerProbes {
-  #lost = 0;
+  #lostProbes = 0;
   #isAnswered = true;
-  #hasPeerRun = false;
+  #wasPeerActive = false;
 
   constructor(private probedAt: number) {}
 
   get areLost(): boolean {
-    return this.#lost >= LOST_MAX;
+    return this.#lostProbes >= LOST_PROBES_MAX;
   }
 
   /** Returns true once a second. The caller must then send a probe. */
   isDue(now: number): boolean {
-    if (now - this.probedAt < PROBE_MS) return false;
-    if (!this.#isAnswered && this.#hasPeerRun) this.#lost += 1;
+    if (now - this.probedAt < PROBE_INTERVAL_MS) return false;
+    if (!this.#isAnswered && this.#wasPeerActive) this.#lostProbes += 1;
     this.probedAt = now;
-    this.#isAnswered = this.#hasPeerRun = false;
+    this.#isAnswered = false;
+    this.#wasPeerActive = false;
     return true;
   }
 
   peerRuns(): void {
-    this.#hasPeerRun = true;
+    this.#wasPeerActive = true;
   }
 
-  /** The response to an earlier probe counts too: slow brokers still connect the two sides. */
+  /** Records the response to a probe. The response to an earlier probe counts too, because slow brokers still connect the two sides. */
   answered(): void {
     this.#isAnswered = true;
-    this.#lost = 0;
+    this.#lostProbes = 0;
   }
 }

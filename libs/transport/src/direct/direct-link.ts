@@ -20,7 +20,7 @@ import type { PeerChannel, PeerChannels } from "./peer-channels";
 import { Way } from "./way";
 
 export interface DirectLinkOptions {
-  /** True if exactly one client receives the messages to `subject`. Only these can take the direct way. */
+  /** True if exactly one client receives the messages to `subject`. Only these can use a direct connection. */
   readonly hasOneReceiver: (subject: string) => boolean;
   /** See `TransportCoreOptions`. */
   readonly acceptsReply: (reply: string) => boolean;
@@ -34,36 +34,36 @@ export interface DirectLinkDependencies {
   readonly closed?: () => void;
 }
 
-// Requests and subscriptions have small letters in their numbers, so these last tokens of an inbox are free.
-const OFFER = "r.DIRECT";
+// The last tokens of the inbox subject on which offers arrive. Requests and subscriptions have only lowercase letters in their numbers, so they can't collide with it.
+const OFFER_SUFFIX = "r.DIRECT";
 /** Larger messages are sent in parts, so that others pass between them. */
-const WHOLE_BYTES_MAX = 4 * 1024 * 1024;
-/** All services may publish on a subject with this `s`, also to nodes. */
-const OWNER = "s.DIRECT";
+const UNFRAGMENTED_BYTES_MAX = 4 * 1024 * 1024;
+/** The last tokens of the inbox subject on which ownership challenges arrive. All services may publish on a subject with this `s`, also to nodes. */
+const CHALLENGE_SUFFIX = "s.DIRECT";
 
 /**
  * Sends messages with one receiver over a direct connection to its process, and all others through the broker. Whenever
- * there is no such connection, or it is slow, the broker gets these messages as well. See `greeting.ts` for how two
+ * there is no such connection, or it is slow, the broker gets these messages as well. See `handshake.ts` for how two
  * clients find each other.
  *
  * A direct connection ends when the brokers no longer connect its two clients: at once for a client that has lost its broker, and
  * after some seconds for brokers that have lost each other. Otherwise Raft would go on with a member that gateways can't reach.
  */
 export class DirectLink extends LinkLayer implements BrokerLink {
-  /** By subject. */
-  readonly #ways = new Map<string, Way>();
-  /** By the inbox of the other side. */
+  /** The route of each subject that has exactly one receiver. */
+  readonly #routes = new Map<string, Way>();
+  /** The newest session with each client, by that client's inbox. */
   readonly #sessions = new Map<string, DirectSession>();
-  /** Also those that another session with the same client has replaced. */
-  readonly #all = new Set<DirectSession>();
+  /** All open sessions, including those that a newer session with the same client has replaced. */
+  readonly #allSessions = new Set<DirectSession>();
   readonly #offers: Offers;
-  /** By the inbox of the other side: what waits for a connection that is being opened. */
-  readonly #dialled = new Map<string, Way[]>();
-  /** By the inbox of the other side: what waits for the connection that the other side is about to open. */
-  readonly #awaited = new Map<string, Way>();
+  /** The routes that wait for a connection that this side is opening, by the inbox of the other side. */
+  readonly #waitingForOutgoing = new Map<string, Way[]>();
+  /** The route that waits for a connection that the other side is about to open, by the inbox of the other side. */
+  readonly #waitingForIncoming = new Map<string, Way>();
   #receivePrivate: LinkReceiver = () => {};
-  #answerersLost: (subjects: ReadonlySet<string>) => void = () => {};
-  #greetings = 0;
+  #onRespondersLost: (subjects: ReadonlySet<string>) => void = () => {};
+  #helloCount = 0;
 
   constructor(
     link: BrokerLink,
@@ -76,10 +76,10 @@ export class DirectLink extends LinkLayer implements BrokerLink {
       dependencies.clock,
       dependencies.drawSecret,
       (inbox, channel) => {
-        const session = this.#open(inbox, channel);
+        const session = this.#openSession(inbox, channel);
         session.ownsInbox = true; // it got the offer there
-        const way = this.#takeAwaited(inbox);
-        if (way !== undefined) take(session, way);
+        const route = this.#takeWaitingRoute(inbox);
+        if (route !== undefined) sendAcceptance(session, route);
         return session;
       },
     );
@@ -89,21 +89,21 @@ export class DirectLink extends LinkLayer implements BrokerLink {
 
   override attach(
     statusChanged: (status: TransportStatus) => void,
-    answerersLost: (subjects: ReadonlySet<string>) => void,
+    onRespondersLost: (subjects: ReadonlySet<string>) => void,
   ): void {
-    this.#answerersLost = answerersLost;
+    this.#onRespondersLost = onRespondersLost;
     this.link.attach((status) => {
       if (status !== "connected") this.#endAll();
       statusChanged(status);
-    }, answerersLost);
+    }, onRespondersLost);
   }
 
   override carriesWhole(subject: string, bytes: number): boolean {
-    return bytes <= WHOLE_BYTES_MAX && this.#sessionFor(subject, this.#ways.get(subject))?.isSlow === false;
+    return bytes <= UNFRAGMENTED_BYTES_MAX && this.#sessionFor(subject, this.#routes.get(subject))?.isSlow === false;
   }
 
   override isDirect(subject: string): boolean {
-    return this.#ways.get(subject)?.session !== undefined;
+    return this.#routes.get(subject)?.session !== undefined;
   }
 
   send(
@@ -113,19 +113,19 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     headers: Headers | undefined,
   ): boolean {
     if (!this.link.connected) return false;
-    const way = this.#ways.get(subject);
-    const session = this.#probed(this.#sessionFor(subject, way));
+    const route = this.#routes.get(subject);
+    const session = this.#checkBrokerPath(this.#sessionFor(subject, route));
     if (session?.send(subject, payload, reply, headers) === true) return true;
-    // Requests that it still carries are older than this, and time out. Later ones went through the broker.
+    // The requests that a dead session still carries are old, and time out. Later ones went through the broker.
     if (session?.isDead === true) this.#end(session);
-    // It was to go over a connection that has just become slow.
+    // The message was left unfragmented for a direct connection that has just become slow. It is too large for the broker.
     if (payload.length > (this.messageBytesMax || Infinity)) return false;
-    const greeting = session === undefined ? this.#greet(subject, way) : undefined;
+    const hello = session === undefined ? this.#createHello(subject, route) : undefined;
     return this.link.send(
       subject,
       payload,
       reply,
-      greeting === undefined ? headers : { ...headers, [GREETING_HEADER]: encodeGreeting(greeting) },
+      hello === undefined ? headers : { ...headers, [GREETING_HEADER]: encodeGreeting(hello) },
     );
   }
 
@@ -136,14 +136,14 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     }
     if (queue !== undefined) return this.link.subscribe(subject, queue, receive);
     const subscription = this.link.subscribe(subject, queue, (message) => {
-      const greeting = greetingOf(message.headers);
-      if (greeting !== undefined) this.#offer(message.subject, greeting, receive);
+      const hello = greetingOf(message.headers);
+      if (hello !== undefined) this.#sendOffer(message.subject, hello, receive);
       receive(message);
     });
     return {
       unsubscribe: () => {
-        // From now on the broker tells the senders that nobody receives here.
-        for (const session of [...this.#all]) if (session.reaches(receive)) this.#end(session);
+        // Without their sessions, the senders use the broker, which reports that nobody receives here.
+        for (const session of [...this.#allSessions]) if (session.reaches(receive)) this.#end(session);
         subscription.unsubscribe();
       },
     };
@@ -157,65 +157,65 @@ export class DirectLink extends LinkLayer implements BrokerLink {
 
   /** Ends all connections, and forgets every secret that could open one. */
   renew(): void {
-    const awaited = [...this.#all]
+    const subjectsInUse = [...this.#allSessions]
       .filter((session) => !session.isSilent)
       .flatMap(({ subjects }) => [...subjects]);
     this.#endAll();
-    this.#dialled.clear();
-    this.#ways.clear();
-    if (awaited.length > 0) this.#answerersLost(new Set(awaited));
+    this.#waitingForOutgoing.clear();
+    this.#routes.clear();
+    if (subjectsInUse.length > 0) this.#onRespondersLost(new Set(subjectsInUse));
   }
 
-  #sessionFor(subject: string, way: Way | undefined): DirectSession | undefined {
-    if (way !== undefined) return way.session;
-    const owner = this.#ownerOf(inboxOf(subject));
+  #sessionFor(subject: string, route: Way | undefined): DirectSession | undefined {
+    if (route !== undefined) return route.session;
+    const owner = this.#sessionOfInboxOwner(inboxOf(subject));
     return owner?.isHeardOn(subject) === true ? owner : undefined;
   }
 
-  /** Returns the session, unless the brokers have stopped carrying messages to its other side. Then it ends the session. */
-  #probed(session: DirectSession | undefined): DirectSession | undefined {
+  /** Probes the path through the brokers if that is due. Returns the session, unless that path is broken. Then it ends the session. */
+  #checkBrokerPath(session: DirectSession | undefined): DirectSession | undefined {
     if (session?.brokerProbes.isDue(this.dependencies.clock.now()) !== true) return session;
     if (!session.brokerProbes.areLost) {
-      this.#askOwner(session);
+      this.#challengeInboxOwner(session);
       return session;
     }
     this.#end(session);
     return undefined;
   }
 
-  /** Only the owner of the inbox gets this secret, and can send it back. */
-  #askOwner(session: DirectSession): void {
+  /** Sends a secret to the peer's inbox through the broker. Only the owner of that inbox gets it, and can send it back. */
+  #challengeInboxOwner(session: DirectSession): void {
     session.ownerSecret ??= this.dependencies.drawSecret();
     this.link.send(
-      `${session.peer}.${OWNER}`,
+      `${session.peer}.${CHALLENGE_SUFFIX}`,
       utf8(`${session.ownerSecret} ${this.inbox}`),
       undefined,
       undefined,
     );
   }
 
-  #ownerOf(inbox: string): DirectSession | undefined {
+  #sessionOfInboxOwner(inbox: string): DirectSession | undefined {
     const session = this.#sessions.get(inbox);
     return session?.ownsInbox === true ? session : undefined;
   }
 
-  /** @returns `undefined` if `subject` can't have a direct way, or a greeting was sent not long ago. */
-  #greet(subject: string, known: Way | undefined): Greeting | undefined {
-    if (known === undefined && !this.options.hasOneReceiver(subject)) return undefined;
+  /** Creates the hello that starts a handshake for `subject`. Returns `undefined` if the subject can't use a direct connection, or a hello was sent recently. */
+  #createHello(subject: string, existingRoute: Way | undefined): Greeting | undefined {
+    if (existingRoute === undefined && !this.options.hasOneReceiver(subject)) return undefined;
     const now = this.dependencies.clock.now();
-    const way = known ?? new Way(subject);
-    if (known === undefined) this.#ways.set(subject, way);
-    if (!way.isDue(now)) return undefined;
-    const greeting = { number: this.#greetings, inbox: this.inbox, secret: this.dependencies.drawSecret() };
-    this.#greetings += 1;
-    way.greeted(greeting, now);
-    return greeting;
+    const route = existingRoute ?? new Way(subject);
+    if (existingRoute === undefined) this.#routes.set(subject, route);
+    if (!route.isDue(now)) return undefined;
+    const hello = { number: this.#helloCount, inbox: this.inbox, secret: this.dependencies.drawSecret() };
+    this.#helloCount += 1;
+    route.greeted(hello, now);
+    return hello;
   }
 
-  #offer(subject: string, greeting: Greeting, receive: LinkReceiver): void {
-    const to = `${greeting.inbox}.${OFFER}`;
+  #sendOffer(subject: string, hello: Greeting, receive: LinkReceiver): void {
+    const to = `${hello.inbox}.${OFFER_SUFFIX}`;
     if (!this.options.acceptsReply(to)) return;
-    const offer = this.#offers.make(subject, greeting, receive, this.#greetings);
+    const offer = this.#offers.make(subject, hello, receive, this.#helloCount);
     if (offer !== undefined)
       this.link.send(to, encodeOffer({ ...offer, inbox: this.inbox }), undefined, undefined);
   }
@@ -223,65 +223,61 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   readonly #receiveFromBroker = (message: LinkMessage): void => {
     const { subject, payload } = message;
     if (!subject.endsWith("DIRECT")) return this.#receivePrivate(message);
-    if (subject === `${this.inbox}.${OWNER}`) {
+    if (subject === `${this.inbox}.${CHALLENGE_SUFFIX}`) {
       const [secret = "", inbox = ""] = textOf(payload).split(" ");
       return this.#sessions.get(inbox)?.showOwner(secret);
     }
     const offer = decodeOffer(payload);
-    const way = [...this.#ways.values()].find(({ greeting }) => greeting?.number === offer?.greeting);
-    if (offer === undefined || way?.greeting === undefined) return;
-    way.wanted = { id: offer.id, key: channelKey(way.greeting.secret, offer.secret) };
-    way.greeting = undefined;
-    if (this.#leavesDialling(offer)) this.#awaited.set(offer.inbox, way);
-    else this.#accept(way, offer);
+    const route = [...this.#routes.values()].find(({ greeting }) => greeting?.number === offer?.greeting);
+    if (offer === undefined || route?.greeting === undefined) return;
+    route.wanted = { id: offer.id, key: channelKey(route.greeting.secret, offer.secret) };
+    route.greeting = undefined;
+    if (this.#shouldPeerDial(offer)) this.#waitingForIncoming.set(offer.inbox, route);
+    else this.#acceptOffer(route, offer);
   };
 
-  /**
-   * True if the other side has an offer of this one, too, and opens the connection. If both did, there would be two, each with
-   * messages in one direction. Their senders would ask for signs of life all the time. If no connection comes, the next offer ends
-   * the wait.
-   */
-  #leavesDialling({ inbox, greeting }: Offer): boolean {
-    if (this.#sessions.has(inbox) || this.#dialled.has(inbox)) return false;
-    if (this.#takeAwaited(inbox) !== undefined) return false;
-    const made = this.#offers.latestTo(inbox);
-    // Who has greeted first opens it. If both greeted at the same time, their inboxes decide.
-    return made !== undefined && (greeting >= made.greetedBefore || inbox < this.inbox);
+  /** True if the other side has an offer from this side too, and will open the connection. If both sides dialed, there would be two connections, each with messages in one direction only, and their senders would ping all the time. If no connection comes, the next offer ends the wait. */
+  #shouldPeerDial({ inbox, greeting }: Offer): boolean {
+    if (this.#sessions.has(inbox) || this.#waitingForOutgoing.has(inbox)) return false;
+    if (this.#takeWaitingRoute(inbox) !== undefined) return false;
+    const ownOffer = this.#offers.latestTo(inbox);
+    // The side that sent its hello first dials. If both sent theirs at the same time, their inboxes decide.
+    return ownOffer !== undefined && (greeting >= ownOffer.greetedBefore || inbox < this.inbox);
   }
 
-  #takeAwaited(inbox: string): Way | undefined {
-    const way = this.#awaited.get(inbox);
-    this.#awaited.delete(inbox);
-    return way;
+  #takeWaitingRoute(inbox: string): Way | undefined {
+    const route = this.#waitingForIncoming.get(inbox);
+    this.#waitingForIncoming.delete(inbox);
+    return route;
   }
 
-  /** Uses an open connection to the same client if there is one. */
-  #accept(way: Way, { inbox, addresses }: Offer): void {
+  /** Accepts an offer: on an open connection to the same client if there is one, or else by dialing. */
+  #acceptOffer(route: Way, { inbox, addresses }: Offer): void {
     const session = this.#sessions.get(inbox);
     if (session?.isDead === true) this.#end(session);
-    else if (session !== undefined) return take(session, way);
-    const dialled = this.#dialled.get(inbox);
-    if (dialled !== undefined) return void dialled.push(way);
-    const others: Way[] = [];
-    this.#dialled.set(inbox, others);
-    this.dependencies.channels.dial(addresses, way.wanted!, (channel) => {
-      if (this.#dialled.get(inbox) !== others) return channel?.close(); // renewed since
-      this.#dialled.delete(inbox);
+    else if (session !== undefined) return sendAcceptance(session, route);
+    const waitingRoutes = this.#waitingForOutgoing.get(inbox);
+    if (waitingRoutes !== undefined) return void waitingRoutes.push(route);
+    const laterRoutes: Way[] = [];
+    this.#waitingForOutgoing.set(inbox, laterRoutes);
+    this.dependencies.channels.dial(addresses, route.wanted!, (channel) => {
+      if (this.#waitingForOutgoing.get(inbox) !== laterRoutes) return channel?.close(); // `renew` was called meanwhile
+      this.#waitingForOutgoing.delete(inbox);
       if (channel === undefined) return;
       if (!this.connected) return channel.close();
-      const opened = this.#open(inbox, channel);
-      this.#use(opened, way);
-      for (const other of others) take(opened, other);
-      this.#askOwner(opened); // the offer has only named this inbox
+      const opened = this.#openSession(inbox, channel);
+      this.#assignSession(opened, route);
+      for (const other of laterRoutes) sendAcceptance(opened, other);
+      this.#challengeInboxOwner(opened); // the offer only claims this inbox, without a proof
     });
   }
 
-  #use(session: DirectSession, way: Way): void {
-    session.subjects.add(way.subject);
-    way.opened(session);
+  #assignSession(session: DirectSession, route: Way): void {
+    session.subjects.add(route.subject);
+    route.opened(session);
   }
 
-  #open(peer: string, channel: PeerChannel): DirectSession {
+  #openSession(peer: string, channel: PeerChannel): DirectSession {
     const session: DirectSession = new DirectSession(
       { inbox: this.inbox, peer },
       {
@@ -290,22 +286,22 @@ export class DirectLink extends LinkLayer implements BrokerLink {
         receivePrivate: (message) => this.#receivePrivate(message),
         takes: (id, proof) => this.#offers.take(session, id, proof),
         taken: (id, proof) => {
-          const way = [...this.#ways.values()].find(({ wanted }) => wanted?.id === id);
-          if (way?.wanted !== undefined && isProof(proof, way.wanted.key, "taken")) this.#use(session, way);
+          const route = [...this.#routes.values()].find(({ wanted: acceptedOffer }) => acceptedOffer?.id === id);
+          if (route?.wanted !== undefined && isProof(proof, route.wanted.key, "taken")) this.#assignSession(session, route);
         },
         shown: (secret) => {
           // Two clients may have two connections, and the other side answers on its newest.
-          for (const asker of this.#all) if (asker.ownerSecret === secret) asker.brokerProbes.answered();
+          for (const challenger of this.#allSessions) if (challenger.ownerSecret === secret) challenger.brokerProbes.answered();
         },
         ended: () => {
           this.#forget(session);
-          // Requests on this connection get no response any more. If it was silent, recent ones went through the broker.
-          if (session.subjects.size > 0 && !session.isSilent) this.#answerersLost(session.subjects);
+          // Requests on this connection get no response any more. If it was unresponsive, the recent ones went through the broker.
+          if (session.subjects.size > 0 && !session.isSilent) this.#onRespondersLost(session.subjects);
         },
       },
     );
     this.#sessions.set(peer, session);
-    this.#all.add(session);
+    this.#allSessions.add(session);
     return session;
   }
 
@@ -315,21 +311,21 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   }
 
   #endAll(): void {
-    for (const session of [...this.#all]) this.#end(session);
+    for (const session of [...this.#allSessions]) this.#end(session);
     this.#offers.endAll();
-    this.#awaited.clear();
+    this.#waitingForIncoming.clear();
   }
 
   #forget(session: DirectSession): void {
-    this.#all.delete(session);
+    this.#allSessions.delete(session);
     if (this.#sessions.get(session.peer) === session) this.#sessions.delete(session.peer);
     for (const subject of session.subjects) {
-      const way = this.#ways.get(subject);
-      if (way?.session === session) way.session = undefined;
+      const route = this.#routes.get(subject);
+      if (route?.session === session) route.session = undefined;
     }
   }
 }
 
-function take(session: DirectSession, { wanted }: Way): void {
-  if (wanted !== undefined) session.take(wanted.id, proofOf(wanted.key, "take"));
+function sendAcceptance(session: DirectSession, { wanted: acceptedOffer }: Way): void {
+  if (acceptedOffer !== undefined) session.take(acceptedOffer.id, proofOf(acceptedOffer.key, "take"));
 }

@@ -16,31 +16,31 @@ export interface DirectSessionDependencies {
   readonly clock: Clock;
   /** Receives the messages to this side's inbox. */
   readonly receivePrivate: LinkReceiver;
-  /** The other side asks for permission to send to the subject of the offer `id`. */
+  /** Called when the other side accepts the offer `id`, and so asks for permission to send to its subject. */
   readonly takes: (id: string, proof: string) => void;
-  /** The other side has accepted `takes`. */
+  /** Called when the other side confirms that this side has accepted the offer `id`. */
   readonly taken: (id: string, proof: string) => void;
-  /** The other side has sent back a secret that it got through the broker. */
+  /** Called when the other side sends back a secret that it got through the broker. */
   readonly shown: (secret: string) => void;
   /** Called once, unless this side has ended the session. */
   readonly ended: () => void;
 }
 
-/** After this long without a message from the other side, the next one asks for a sign of life. Heartbeats come sooner. */
-const QUIET_MS = 140;
-/** Without that sign for this long, messages take the way through the broker. */
+/** After this long without a message from the other side, the next send also pings it. Heartbeats come sooner. */
+const PING_AFTER_MS = 140;
+/** If a ping has had no response for this long, messages go through the broker. */
 const SLOW_MS = 300;
-/** After this long without a message, the connection may have died unnoticed. It is used again after a sign of life. */
+/** After this long without a message, the connection may have died unnoticed. It is used again once the other side responds. */
 const STALE_MS = 2000;
-/** After this long the connection counts as broken. */
+/** If a ping has had no response for this long, the connection counts as broken. */
 const DEAD_MS = 5000;
 
-/** Subjects of the broker have no `!` at their start. */
+/** The subjects of control messages. They begin with `!`, which no subject of the broker does. */
 const PING = "!ping";
 const PONG = "!pong";
-const TAKE = "!take";
-const TAKEN = "!taken";
-const OWNER = "!owner";
+const ACCEPT_OFFER = "!take";
+const CONFIRM_ACCEPTANCE = "!taken";
+const CHALLENGE_RESPONSE = "!owner";
 
 /**
  * The messages between two clients of the broker that have a direct connection. Each side accepts only what the broker
@@ -48,20 +48,20 @@ const OWNER = "!owner";
  */
 export class DirectSession {
   readonly peer: string;
-  /** The subjects on which the other side has proved to receive. */
+  /** The subjects for which the other side has proved that it is their receiver. */
   readonly subjects = new Set<string>();
   /** True if the other side has proved that `peer` is its inbox. */
   ownsInbox = false;
-  /** Goes to that inbox through the broker. The other side sends it back here, to prove that it receives there. */
+  /** The challenge that is sent to the peer's inbox through the broker. The other side sends it back on this session, to prove that it owns that inbox. */
   ownerSecret: string | undefined;
   readonly brokerProbes: BrokerProbes;
-  /** By the subjects on which the other side may publish. */
+  /** The receivers of the subjects on which the other side may publish. */
   readonly #granted = new Map<string, LinkReceiver>();
-  readonly #answers: string;
-  readonly #parts: string;
-  readonly #inboxes: string;
-  #heardAt: number;
-  #askedAt: number | undefined;
+  readonly #responsePrefix: string;
+  readonly #partPrefix: string;
+  readonly #inboxPrefix: string;
+  #lastReceivedAt: number;
+  #pingSentAt: number | undefined;
   #isOver = false;
 
   constructor(
@@ -69,11 +69,11 @@ export class DirectSession {
     private readonly dependencies: DirectSessionDependencies,
   ) {
     this.peer = peer;
-    this.#heardAt = dependencies.clock.now();
-    this.brokerProbes = new BrokerProbes(this.#heardAt);
-    this.#answers = `${inbox}.r.`;
-    this.#parts = `${inbox}.s.`;
-    this.#inboxes = `${inbox}.i.`;
+    this.#lastReceivedAt = dependencies.clock.now();
+    this.brokerProbes = new BrokerProbes(this.#lastReceivedAt);
+    this.#responsePrefix = `${inbox}.r.`;
+    this.#partPrefix = `${inbox}.s.`;
+    this.#inboxPrefix = `${inbox}.i.`;
     dependencies.channel.attach(this.#receive, () => {
       if (this.#isOver) return;
       this.#isOver = true;
@@ -86,7 +86,7 @@ export class DirectSession {
     this.#granted.set(subject, receive);
   }
 
-  /** The other side may drop answers on a connection over which it sends no requests. */
+  /** True if the other side accepts a message to this subject of its inbox. It may drop responses on a connection over which it sends no requests. */
   isHeardOn(privateSubject: string): boolean {
     return this.#granted.size > 0 || !privateSubject.startsWith(`${this.peer}.r.`);
   }
@@ -96,7 +96,7 @@ export class DirectSession {
     return [...this.#granted.values()].includes(receive);
   }
 
-  /** @returns False if the message has to take the way through the broker. */
+  /** Sends a message on the direct connection. Returns false if the message has to go through the broker. */
   send(
     subject: string,
     payload: Uint8Array,
@@ -108,19 +108,19 @@ export class DirectSession {
     return true;
   }
 
-  /** Asks for permission to publish on the subject of the offer `id`. */
+  /** Accepts the offer `id`, and so asks for permission to publish on its subject. */
   take(id: string, proof: string): void {
-    this.#askIfQuiet(this.dependencies.clock.now());
-    this.#control(TAKE, `${id} ${proof}`);
+    this.#pingIfQuiet(this.dependencies.clock.now());
+    this.#sendControl(ACCEPT_OFFER, `${id} ${proof}`);
   }
 
   confirm(id: string, proof: string): void {
-    this.#control(TAKEN, `${id} ${proof}`);
+    this.#sendControl(CONFIRM_ACCEPTANCE, `${id} ${proof}`);
   }
 
-  /** Proves that this side receives in its inbox, where it got `secret`. */
+  /** Proves that this side owns its inbox, by returning the secret that it got there. */
   showOwner(secret: string): void {
-    this.#control(OWNER, secret);
+    this.#sendControl(CHALLENGE_RESPONSE, secret);
   }
 
   /** Ends the session without a call of `ended`. */
@@ -130,57 +130,54 @@ export class DirectSession {
     this.dependencies.channel.close();
   }
 
-  /** True if the other side has given no sign of life for so long that the connection counts as broken. */
+  /** True if a ping has had no response for so long that the connection counts as broken. */
   get isDead(): boolean {
-    return this.#askedAt !== undefined && this.dependencies.clock.now() - this.#askedAt > DEAD_MS;
+    return this.#pingSentAt !== undefined && this.dependencies.clock.now() - this.#pingSentAt > DEAD_MS;
   }
 
-  /** True if the other side has sent nothing for long, although it was asked for a sign of life. */
+  /** True if the other side has sent nothing for a long time, although it was pinged. */
   get isSilent(): boolean {
-    return this.#askedAt !== undefined && this.dependencies.clock.now() - this.#heardAt > STALE_MS;
+    return this.#pingSentAt !== undefined && this.dependencies.clock.now() - this.#lastReceivedAt > STALE_MS;
   }
 
-  /**
-   * True if messages have to take the way through the broker. Asks the other side for a sign of life if it has been quiet. This needs
-   * no timer, because only a side that sends has to know whether the other one still receives.
-   */
+  /** True if messages have to go through the broker. Reading it pings the other side if that has been quiet. This needs no timer, because only a side that sends has to know whether the other one still receives. */
   get isSlow(): boolean {
     const { clock, channel } = this.dependencies;
     const now = clock.now();
-    this.#askIfQuiet(now);
-    return this.isSilent || now - (this.#askedAt ?? now) > SLOW_MS || channel.isFull;
+    this.#pingIfQuiet(now);
+    return this.isSilent || now - (this.#pingSentAt ?? now) > SLOW_MS || channel.isFull;
   }
 
-  #askIfQuiet(now: number): void {
-    if (this.#askedAt !== undefined || now - this.#heardAt <= QUIET_MS) return;
-    this.#askedAt = now;
-    this.#control(PING, "");
+  #pingIfQuiet(now: number): void {
+    if (this.#pingSentAt !== undefined || now - this.#lastReceivedAt <= PING_AFTER_MS) return;
+    this.#pingSentAt = now;
+    this.#sendControl(PING, "");
   }
 
-  #control(subject: string, text: string): void {
+  #sendControl(subject: string, text: string): void {
     this.dependencies.channel.send(subject, text === "" ? EMPTY_BYTES : utf8(text), undefined, undefined);
   }
 
   readonly #receive = (message: LinkMessage): void => {
     if (this.#isOver) return;
     const { subject } = message;
-    // These three are no signs of life: the other side sends them even if nothing reaches it.
-    if (subject === PING) return this.#control(PONG, "");
-    if (subject !== TAKE && subject !== OWNER) {
-      this.#heardAt = this.dependencies.clock.now();
-      this.#askedAt = undefined;
+    // These three control messages don't show that the connection works: the other side sends them even if nothing reaches it.
+    if (subject === PING) return this.#sendControl(PONG, "");
+    if (subject !== ACCEPT_OFFER && subject !== CHALLENGE_RESPONSE) {
+      this.#lastReceivedAt = this.dependencies.clock.now();
+      this.#pingSentAt = undefined;
       this.brokerProbes.peerRuns();
     }
     const granted = this.#granted.get(subject);
     if (granted !== undefined) return granted(message);
-    // Only who answers a subject may send answers. The broker has the same rule for applications.
-    const isOpen = subject.startsWith(this.#parts) || subject.startsWith(this.#inboxes);
-    if (subject.startsWith(this.#answers) ? this.subjects.size > 0 : isOpen)
-      return this.dependencies.receivePrivate(message);
+    // Only a peer that serves a subject for this side may send responses. The broker has the same rule for applications.
+    const isOpen = subject.startsWith(this.#partPrefix) || subject.startsWith(this.#inboxPrefix);
+    const isAllowed = subject.startsWith(this.#responsePrefix) ? this.subjects.size > 0 : isOpen;
+    if (isAllowed) return this.dependencies.receivePrivate(message);
     const [first = "", proof = ""] = textOf(message.payload).split(" ");
-    if (subject === TAKE) this.dependencies.takes(first, proof);
-    else if (subject === TAKEN) this.dependencies.taken(first, proof);
-    else if (subject === OWNER) {
+    if (subject === ACCEPT_OFFER) this.dependencies.takes(first, proof);
+    else if (subject === CONFIRM_ACCEPTANCE) this.dependencies.taken(first, proof);
+    else if (subject === CHALLENGE_RESPONSE) {
       this.ownsInbox ||= first === this.ownerSecret;
       this.dependencies.shown(first);
     }

@@ -3,27 +3,28 @@ import { textOf, utf8 } from "@quorate/base";
 import type { Headers } from "../transport";
 import { ADDRESSES_MAX } from "./peer-channels";
 
-/*
- * How two processes agree on a direct connection. The broker delivers both messages, so its permissions count:
+/**
+ * The handshake in which two processes agree on a direct connection. The broker delivers both messages, so its permissions apply:
  *
- * 1. The sender adds a greeting with a secret to a message. Only the process that may subscribe to its subject gets it.
- * 2. The receiver sends an offer with a second secret to the sender's inbox, where only the sender may subscribe.
+ * 1. The sender adds a *hello* with a secret to a message. Only the process that may subscribe to its subject gets it.
+ * 2. The receiver sends an *offer* with a second secret to the sender's inbox, where only the sender may subscribe.
  *
- * The key follows from both secrets. Who knows it may publish on the subject, and is the one who receives there.
+ * The key is derived from both secrets. It proves that one side may publish on the subject, and that the other side receives there.
  */
 
-/** The name of the header. Builds that don't know it ignore it. */
+/** The name of the header that carries a hello. Releases that don't know it ignore it. */
 export const GREETING_HEADER = "Quorate-Direct";
 
 export interface Greeting {
-  /** Distinguishes the greetings of one sender. */
+  /** The sequence number, which distinguishes the hellos of one sender. */
   readonly number: number;
   readonly inbox: string;
   readonly secret: string;
 }
 
+/** The response to a hello. It is sent as JSON, so the names of its fields are part of the protocol. */
 export interface Offer {
-  /** The number of the greeting. */
+  /** The number of the hello to which this offer responds. */
   readonly greeting: number;
   readonly id: string;
   readonly secret: string;
@@ -38,12 +39,12 @@ export function encodeGreeting({ number, inbox, secret }: Greeting): string {
   return `${number} ${secret} ${inbox}`;
 }
 
-/** @returns `undefined` for a greeting of another form. */
+/** Reads the hello from a message's headers. Returns `undefined` if there is none, or it has an unknown format. */
 export function greetingOf(headers: Headers | undefined): Greeting | undefined {
   const text = headers?.[GREETING_HEADER];
   if (text === undefined) return undefined;
-  const [number = "", secret = "", inbox = "", ...rest] = text.split(" ");
-  if (!/^\d{1,15}$/.test(number) || !SECRET.test(secret) || inbox === "" || rest.length > 0) return undefined;
+  const [number = "", secret = "", inbox = "", ...extraFields] = text.split(" ");
+  if (!/^\d{1,15}$/.test(number) || !SECRET.test(secret) || inbox === "" || extraFields.length > 0) return undefined;
   return { number: Number(number), secret, inbox };
 }
 
@@ -51,7 +52,7 @@ export function encodeOffer(offer: Offer): Uint8Array {
   return utf8(JSON.stringify(offer));
 }
 
-/** @returns `undefined` for an offer of another form. */
+/** Decodes an offer. Returns `undefined` if it has an unknown format. */
 export function decodeOffer(payload: Uint8Array): Offer | undefined {
   let offer: Partial<Record<keyof Offer, unknown>> | null;
   try {
@@ -68,18 +69,18 @@ export function decodeOffer(payload: Uint8Array): Offer | undefined {
   return { greeting, id, secret, inbox, addresses };
 }
 
-/** The key that follows from the secrets of the greeting and of the offer. */
-export function channelKey(greeted: string, offered: string): Uint8Array {
-  return createHmac("sha256", greeted).update(offered).digest();
+/** Derives the key of a channel from the secrets of the hello and of the offer. */
+export function channelKey(helloSecret: string, offerSecret: string): Uint8Array {
+  return createHmac("sha256", helloSecret).update(offerSecret).digest();
 }
 
-/** Shows that its sender knows `key`, without the key. Each side and step must have a `text` of its own. */
+/** Returns an HMAC that proves knowledge of `key` without revealing it. Each side and step must have a `text` of its own. */
 export function proofOf(key: Uint8Array, text: string): string {
   return createHmac("sha256", key).update(text).digest("base64url");
 }
 
-export function isProof(given: string, key: Uint8Array, text: string): boolean {
-  const actual = Buffer.from(given);
+export function isProof(proof: string, key: Uint8Array, text: string): boolean {
+  const actual = Buffer.from(proof);
   const expected = Buffer.from(proofOf(key, text));
   return actual.length === expected.length && timingSafeEqual(actual, expected);
 }

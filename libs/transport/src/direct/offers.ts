@@ -5,71 +5,73 @@ import type { PeerChannel, PeerChannels } from "./peer-channels";
 import type { DirectSession } from "./direct-session";
 
 /** How long an offer is valid, in milliseconds. */
-const OFFER_MS = 10_000;
-/** Further greetings get no offer, so their senders stay with the broker for now. */
+const OFFER_TTL_MS = 10_000;
+/** The most pending offers. Further hellos get no offer, so their senders keep using the broker for now. */
 const OFFERS_MAX = 1024;
 
-interface Open {
+interface PendingOffer {
   readonly subject: string;
   readonly receive: LinkReceiver;
-  /** The inbox of the greeting. */
+  /** The inbox of the client that sent the hello. */
   readonly inbox: string;
   readonly key: Uint8Array;
-  /** How many greetings this client had sent before. */
+  /** How many hellos this client had sent when it made the offer. */
   readonly greetedBefore: number;
   readonly end: () => void;
 }
 
-/** The offers that this client has made, until they are taken. */
+/** The offers that this client has made, until they are accepted or expire. */
 export class Offers {
-  readonly #open = new Map<string, Open>();
+  readonly #pending = new Map<string, PendingOffer>();
 
   constructor(
     private readonly channels: PeerChannels,
     private readonly clock: Clock,
     private readonly drawSecret: () => string,
-    /** The client with this inbox has opened a channel. */
+    /** Called when the client with this inbox has opened a channel. */
     private readonly accepted: (inbox: string, channel: PeerChannel) => DirectSession,
   ) {}
 
   /**
-   * @param subject The subject on which the greeting came.
-   * @param greetedBefore How many greetings this client has sent.
+   * Creates the offer that responds to a hello.
+   *
+   * @param subject The subject on which the hello came.
+   * @param hellosSent How many hellos this client has sent.
    * @returns `undefined` if there can't be a connection.
    */
   make(
     subject: string,
-    greeting: Greeting,
+    hello: Greeting,
     receive: LinkReceiver,
-    greetedBefore: number,
+    hellosSent: number,
   ): Omit<Offer, "inbox"> | undefined {
     const { addresses } = this.channels;
-    if (addresses.length === 0 || this.#open.size >= OFFERS_MAX) return undefined;
-    const { inbox } = greeting;
+    if (addresses.length === 0 || this.#pending.size >= OFFERS_MAX) return undefined;
+    const { inbox } = hello;
     const id = this.drawSecret();
     const secret = this.drawSecret();
-    const key = channelKey(greeting.secret, secret);
+    const key = channelKey(hello.secret, secret);
     const expected = this.channels.expect({ id, key }, (channel) => {
       this.#end(id);
       this.accepted(inbox, channel).grant(subject, receive);
     });
-    const timer = this.clock.setTimer(OFFER_MS, () => this.#end(id));
+    const timer = this.clock.setTimer(OFFER_TTL_MS, () => this.#end(id));
     const end = (): void => {
       timer.cancel();
       expected.cancel();
     };
-    this.#open.set(id, { subject, receive, inbox, key, greetedBefore, end });
-    return { greeting: greeting.number, id, secret, addresses };
+    this.#pending.set(id, { subject, receive, inbox, key, greetedBefore: hellosSent, end });
+    return { greeting: hello.number, id, secret, addresses };
   }
 
-  /** The newest offer to the client with this inbox that it has not taken yet. */
-  latestTo(inbox: string): Pick<Open, "greetedBefore"> | undefined {
-    return [...this.#open.values()].findLast((offer) => offer.inbox === inbox);
+  /** Returns the newest pending offer to the client with this inbox. */
+  latestTo(inbox: string): Pick<PendingOffer, "greetedBefore"> | undefined {
+    return [...this.#pending.values()].findLast((offer) => offer.inbox === inbox);
   }
 
-  /** The other side of an open session takes an offer, if it can prove that it got it. */
+  /** Handles the acceptance of an offer on an open session. It counts only if the other side proves that it got the offer. */
   take(session: DirectSession, id: string, proof: string): void {
-    const offer = this.#open.get(id);
+    const offer = this.#pending.get(id);
     if (offer?.inbox !== session.peer || !isProof(proof, offer.key, "take")) return;
     this.#end(id);
     session.grant(offer.subject, offer.receive);
@@ -77,11 +79,11 @@ export class Offers {
   }
 
   endAll(): void {
-    for (const id of [...this.#open.keys()]) this.#end(id);
+    for (const id of [...this.#pending.keys()]) this.#end(id);
   }
 
   #end(id: string): void {
-    this.#open.get(id)?.end();
-    this.#open.delete(id);
+    this.#pending.get(id)?.end();
+    this.#pending.delete(id);
   }
 }

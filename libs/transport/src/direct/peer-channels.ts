@@ -1,12 +1,12 @@
 import type { LinkReceiver } from "../broker-link";
 import type { Headers } from "../transport";
 
-/** The maximum size of the addresses in an offer, which travels as one small message. */
+/** The most addresses in an offer, which travels as one small message. */
 export const ADDRESSES_MAX = 8;
 
 /** A connection between two processes without a broker. Delivers messages in order, until it ends. */
 export interface PeerChannel {
-  /** True if so much waits to be sent that further messages should take another way. */
+  /** True if so much is waiting to be sent that further messages should go through the broker. */
   readonly isFull: boolean;
   /** Called once, before anything else. `ended` is called once, unless this side has closed the channel. */
   attach(receive: LinkReceiver, ended: () => void): void;
@@ -17,7 +17,7 @@ export interface PeerChannel {
 
 /** What both ends of a new channel must know. */
 export interface ChannelSecret {
-  /** Public. Names the secret to the accepting side. */
+  /** Identifies the secret to the accepting side. The id itself is not secret. */
   readonly id: string;
   readonly key: Uint8Array;
 }
@@ -27,13 +27,14 @@ export interface PeerChannels {
   /** Where other processes can connect to this one. Empty: it doesn't listen, or not yet. */
   readonly addresses: readonly string[];
   /**
-   * Tells from where this process reaches its broker. Other processes probably reach it there, unless it listens at an
-   * address of its own choice. `isEncrypted` tells whether that connection is.
+   * Reports the local address of this process's connection to its broker. Other processes probably reach it there, unless it listens at an address of its own choice.
+   *
+   * @param isEncrypted Whether the connection to the broker is encrypted.
    */
   reachableAt(localAddress: string, isEncrypted: boolean): void;
   /** Accepts one channel with this secret, until `cancel` is called. */
   expect(secret: ChannelSecret, accepted: (channel: PeerChannel) => void): { cancel(): void };
-  /** Tries the addresses in turn. Calls back once, with `undefined` if there is no way. */
+  /** Tries the addresses one after another. Calls back once, with `undefined` if none works. */
   dial(
     addresses: readonly string[],
     secret: ChannelSecret,

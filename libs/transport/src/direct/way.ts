@@ -11,21 +11,21 @@ export interface Wanted {
 /** How the messages to one subject travel: over a session, or through the broker. */
 export class Way {
   session: DirectSession | undefined;
-  /** The last greeting, until there is an offer. */
+  /** The last hello that was sent, until its offer arrives. */
   greeting: Greeting | undefined;
   wanted: Wanted | undefined;
-  #greetAt = -Infinity;
+  #nextHelloAt = -Infinity;
   readonly #backOff = new BackOff({ firstMs: 1000, maxMs: 60_000 });
 
   constructor(readonly subject: string) {}
 
   isDue(now: number): boolean {
-    return now >= this.#greetAt;
+    return now >= this.#nextHelloAt;
   }
 
-  greeted(greeting: Greeting, now: number): void {
-    this.greeting = greeting;
-    this.#greetAt = now + this.#backOff.next();
+  greeted(hello: Greeting, now: number): void {
+    this.greeting = hello;
+    this.#nextHelloAt = now + this.#backOff.next();
   }
 
   opened(session: DirectSession): void {

@@ -1,10 +1,7 @@
 /**
- * Sends the requests for a queue group to an instance of its service that answers.
+ * Sends the requests for a queue group to a responsive instance of its service.
  *
- * The broker gives each request to any member of a queue group, also to one that hangs, until it drops that connection. That may take
- * minutes. A client can't send a write again to try another member, so it must choose before it sends. It *draws* an instance: it sends
- * a probe to the group, and whoever answers tells a subject of its own (see `InstanceSubjects`). The client stays there, *checks* the
- * instance with a probe when answers are late, and leaves it once another one proves to be better.
+ * The broker gives each request to any member of a queue group, also to one that hangs, until it drops that connection. That may take minutes. A client can't send a write again to try another member, so it must choose before it sends. It sends a *discovery probe* to the group, and the instance that responds reports a subject of its own (see `InstanceSubjects`). The client stays with that instance, sends it a *health check* when responses are late, and leaves it once another one proves to be better.
  *
  * The broker's permissions are for single subjects, so each subject has its own choice: see `Route`.
  */
@@ -22,7 +19,7 @@ export type { InstanceRequestOptions };
 export interface InstanceChoiceOptions extends RequestQueueOptions, Pick<ProberDependencies, "probed"> {}
 
 export class InstanceChoice implements Pick<Transport, "request"> {
-  /** By the subject of the queue group. */
+  /** The routes, by the subject of their queue group. */
   readonly #routes = new Map<string, Route>();
   readonly #shared: ProberDependencies;
   #isStopped = false;
@@ -50,14 +47,14 @@ export class InstanceChoice implements Pick<Transport, "request"> {
     options: InstanceRequestOptions,
     callback: (result: RequestResult) => void,
   ): void {
-    const route = this.#routeOf(subject);
+    const route = this.#getOrCreateRoute(subject);
     if (route === undefined) this.transport.request(subject, payload, options, callback);
     else route.request(payload, options, callback);
   }
 
   /** Finds an instance for `subject` before its first request. `done` gets what a request would, or an empty response. */
   prepare(subject: string, timeoutMs: number, done: (result: RequestResult) => void): void {
-    const route = this.#routeOf(subject);
+    const route = this.#getOrCreateRoute(subject);
     if (route === undefined) done({ kind: "not-sent" });
     else route.request(undefined, { timeoutMs, isWrite: false }, done);
   }
@@ -69,13 +66,13 @@ export class InstanceChoice implements Pick<Transport, "request"> {
     return this.#routes.get(groupSubject)?.handleInstanceDenial(inboxOf(subject)) === true;
   }
 
-  /** Sends the requests that wait and all later ones without a probe. Its response would come after the connection was closed. */
+  /** Sends the queued requests and all later ones without a probe, because the probe's response would come after the connection was closed. */
   stop(): void {
     this.#isStopped = true;
     for (const route of this.#routes.values()) route.stop();
   }
 
-  #routeOf(subject: string): Route | undefined {
+  #getOrCreateRoute(subject: string): Route | undefined {
     if (this.transport.status !== "connected") return undefined;
     if (!this.#routes.has(subject) && !this.#isStopped)
       this.#routes.set(subject, new Route(subject, this.options, this.#shared));

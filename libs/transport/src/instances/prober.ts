@@ -12,20 +12,20 @@ export interface ProberDependencies {
   readonly probed?: ((headers: Headers | undefined) => void) | undefined;
 }
 
-/** Gets the results of draws. An instance's id is its inbox. */
+/** Gets the results of discovery probes. An instance's id is its inbox. */
 export interface DiscoveryListener {
-  readonly onInstanceFound: (id: string, told: ToldInstance, sentAt: Instant) => void;
-  /** The instance that has answered can be reached only through the queue group. */
+  readonly onInstanceFound: (id: string, info: ToldInstance, sentAt: Instant) => void;
+  /** Called if the instance that has responded can be reached only through the queue group. */
   readonly onGroupFound: (sentAt: Instant) => void;
   readonly onUnreachable: (id: string) => void;
-  /** A request would have met the same end, so it needn't wait. */
+  /** Called if the probe has failed. A request would have failed in the same way, so it needn't wait. */
   readonly onFailure: (result: RequestResult) => void;
 }
 
-/** On a slow link, even a late response counts. */
+/** The timeout of a probe. It is long, because on a slow link even a late response counts. */
 const TIMEOUT_MS = 30_000;
-/** After this time without a response from there, the client tests again whether an inbox can be reached. */
-const REACHABLE_MS = 60_000;
+/** How long it is remembered whether an inbox can be reached. After that, the client tests it again. */
+const REACHABILITY_TTL_MS = 60_000;
 
 /**
  * Sends the probes for one subject of a queue group. No service sees them, and the transport of every release answers them.
@@ -34,10 +34,10 @@ const REACHABLE_MS = 60_000;
  * own subject has been answered.
  */
 export class Prober {
-  /** The instances whose own subject is being tested, with the number of draws that were sent before that test. */
-  readonly #tested = new Map<string, number>();
-  #draws = 0;
-  #openDraws = 0;
+  /** The instances whose own subject is being tested, with the number of discovery probes that were sent before that test. */
+  readonly #underTest = new Map<string, number>();
+  #discoveryCount = 0;
+  #pendingDiscoveries = 0;
   #isClosed = false;
 
   constructor(
@@ -52,45 +52,46 @@ export class Prober {
 
   /** Sends a discovery probe: a probe to the queue group, for which the broker picks a random instance. */
   discover(): void {
-    const number = (this.#draws += 1);
+    this.#discoveryCount += 1;
+    const number = this.#discoveryCount;
     const sentAt = this.dependencies.clock.now();
-    this.#openDraws += 1;
-    this.probe(this.groupSubject, (result, told) => {
-      this.#openDraws = Math.max(0, this.#openDraws - 1);
-      if (result.kind === "answer") this.#drawn(told, number, sentAt);
+    this.#pendingDiscoveries += 1;
+    this.probe(this.groupSubject, (result, info) => {
+      this.#pendingDiscoveries = Math.max(0, this.#pendingDiscoveries - 1);
+      if (result.kind === "answer") this.#handleDiscovery(info, number, sentAt);
       else if (result.kind === "no-responders") this.listener.onFailure(result);
       else if (result.kind === "not-sent" || result.why !== "timeout")
         this.listener.onFailure({ kind: "not-sent" });
     });
   }
 
-  probe(subject: string, done: (result: RequestResult, told: ToldInstance | undefined) => void): void {
-    const { transport, probed, reachable, clock } = this.dependencies;
+  probe(subject: string, done: (result: RequestResult, info: ToldInstance | undefined) => void): void {
+    const { transport, probed: onProbeResult, reachable, clock } = this.dependencies;
     const { headers, read } = newProbe();
     transport.request(subject, EMPTY_BYTES, { timeoutMs: TIMEOUT_MS, headers }, (result) => {
       if (this.#isClosed) return;
       if (result.kind !== "answer") return done(result, undefined);
-      probed?.(result.headers);
+      onProbeResult?.(result.headers);
       if (subject !== this.groupSubject)
         reachable.set(inboxOf(subject), { isReachable: true, at: clock.now() });
       done(result, read(result.headers));
     });
   }
 
-  /** Called when the broker has denied the subject of the group. Returns true if a draw may have caused that. */
+  /** Called when the broker has denied the subject of the group. Returns true if a discovery probe may have caused that. */
   handleDenial(): boolean {
-    if (this.#openDraws === 0) return false;
-    this.#openDraws -= 1;
+    if (this.#pendingDiscoveries === 0) return false;
+    this.#pendingDiscoveries -= 1;
     this.dependencies.probed?.(undefined);
     return true;
   }
 
   isTesting(id: string): boolean {
-    return this.#tested.has(id);
+    return this.#underTest.has(id);
   }
 
   markUnreachable(id: string): void {
-    this.#tested.delete(id);
+    this.#underTest.delete(id);
     this.dependencies.reachable.set(id, { isReachable: false, at: this.dependencies.clock.now() });
     this.listener.onUnreachable(id);
   }
@@ -100,27 +101,27 @@ export class Prober {
     this.#isClosed = true;
   }
 
-  #drawn(told: ToldInstance | undefined, number: number, sentAt: Instant): void {
-    if (told === undefined) return this.listener.onGroupFound(sentAt);
+  #handleDiscovery(info: ToldInstance | undefined, number: number, sentAt: Instant): void {
+    if (info === undefined) return this.listener.onGroupFound(sentAt);
     const { reachable, clock } = this.dependencies;
-    for (const [id, { at }] of reachable) if (clock.now() - at >= REACHABLE_MS) reachable.delete(id);
-    const id = inboxOf(told.subject);
+    for (const [id, { at }] of reachable) if (clock.now() - at >= REACHABILITY_TTL_MS) reachable.delete(id);
+    const id = inboxOf(info.subject);
     const isReachable = reachable.get(id)?.isReachable;
-    if (isReachable === true) return this.listener.onInstanceFound(id, told, sentAt);
+    if (isReachable === true) return this.listener.onInstanceFound(id, info, sentAt);
     if (isReachable === false) return this.listener.onGroupFound(sentAt);
-    const testedAfter = this.#tested.get(id);
-    if (testedAfter === undefined) this.#test(id, told.subject);
-    // Messages keep their order. So the test was dropped if its instance answers a later draw first.
+    const testedAfter = this.#underTest.get(id);
+    if (testedAfter === undefined) this.#testReachability(id, info.subject);
+    // Messages keep their order. So the test was dropped if its instance responds to a later discovery probe first.
     else if (number > testedAfter) this.markUnreachable(id);
   }
 
-  #test(id: string, subject: string): void {
+  #testReachability(id: string, subject: string): void {
     const sentAt = this.dependencies.clock.now();
-    this.#tested.set(id, this.#draws);
-    this.probe(subject, (result, told) => {
-      this.#tested.delete(id);
+    this.#underTest.set(id, this.#discoveryCount);
+    this.probe(subject, (result, info) => {
+      this.#underTest.delete(id);
       if (result.kind === "no-responders") this.markUnreachable(id);
-      else if (told !== undefined) this.listener.onInstanceFound(id, told, sentAt);
+      else if (info !== undefined) this.listener.onInstanceFound(id, info, sentAt);
     });
   }
 }

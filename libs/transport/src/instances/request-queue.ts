@@ -31,9 +31,9 @@ export class RequestQueue {
 
   /** Returns the time at which the request expires. */
   add(request: RoutedRequest, now: Instant): Instant {
-    const { holdMs } = this.options;
+    const { holdMs: queueTimeoutMs } = this.options;
     const remainingMs = request.deadline - now;
-    const expiresAt = now + (holdMs === undefined ? remainingMs : Math.min(holdMs, remainingMs / 2));
+    const expiresAt = now + (queueTimeoutMs === undefined ? remainingMs : Math.min(queueTimeoutMs, remainingMs / 2));
     this.#expiryByRequest.set(request, expiresAt);
     return expiresAt;
   }

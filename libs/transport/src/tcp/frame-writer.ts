@@ -2,18 +2,18 @@ import type { Writable } from "node:stream";
 import { CHUNK_BYTES, ChunkPool } from "@quorate/base";
 import type { Headers } from "../transport";
 
-/** The length of the rest, and the lengths of subject, reply subject and headers. */
+/** The size of a frame's head: the length of the rest of the frame, and the lengths of subject, reply subject and headers. */
 export const HEAD_BYTES = 4 + 2 + 2 + 4;
 /** A character needs at most this many bytes in UTF-8. */
 const CHARACTER_BYTES_MAX = 3;
 
-/** Shared by all connections of the process. */
+/** The pool of write buffers, which all connections of the process share. */
 const chunks = new ChunkPool();
 
 /** Writes messages to a socket. Those of one turn of the event loop share a system call. */
 export class FrameWriter {
   #chunk: Buffer | undefined;
-  #used = 0;
+  #usedBytes = 0;
 
   constructor(private readonly socket: Writable) {}
 
@@ -27,27 +27,27 @@ export class FrameWriter {
     const characters = subject.length + reply.length + headerText.length;
     const bytesMax = HEAD_BYTES + characters * CHARACTER_BYTES_MAX + payload.length;
     const isLarge = bytesMax > CHUNK_BYTES;
-    if (isLarge || this.#used + bytesMax > CHUNK_BYTES) this.#writeChunk();
-    const target = isLarge ? Buffer.allocUnsafe(bytesMax) : (this.#chunk ??= this.#begin());
-    const start = isLarge ? 0 : this.#used;
-    let at = start + HEAD_BYTES;
-    const subjectBytes = target.write(subject, at);
-    at += subjectBytes;
-    const replyBytes = reply === "" ? 0 : target.write(reply, at);
-    at += replyBytes;
-    const headerBytes = headerText === "" ? 0 : target.write(headerText, at);
-    at += headerBytes;
-    target.set(payload, at);
-    at += payload.length;
-    target.writeUInt32BE(at - start - 4, start);
+    if (isLarge || this.#usedBytes + bytesMax > CHUNK_BYTES) this.#writeChunk();
+    const target = isLarge ? Buffer.allocUnsafe(bytesMax) : (this.#chunk ??= this.#startChunk());
+    const start = isLarge ? 0 : this.#usedBytes;
+    let offset = start + HEAD_BYTES;
+    const subjectBytes = target.write(subject, offset);
+    offset += subjectBytes;
+    const replyBytes = reply === "" ? 0 : target.write(reply, offset);
+    offset += replyBytes;
+    const headerBytes = headerText === "" ? 0 : target.write(headerText, offset);
+    offset += headerBytes;
+    target.set(payload, offset);
+    offset += payload.length;
+    target.writeUInt32BE(offset - start - 4, start);
     target.writeUInt16BE(subjectBytes, start + 4);
     target.writeUInt16BE(replyBytes, start + 6);
     target.writeUInt32BE(headerBytes, start + 8);
-    if (isLarge) this.socket.write(target.subarray(0, at));
-    else this.#used = at;
+    if (isLarge) this.socket.write(target.subarray(0, offset));
+    else this.#usedBytes = offset;
   }
 
-  #begin(): Buffer {
+  #startChunk(): Buffer {
     process.nextTick(this.#writeChunk);
     return chunks.take();
   }
@@ -56,9 +56,9 @@ export class FrameWriter {
     const chunk = this.#chunk;
     if (chunk === undefined) return;
     this.#chunk = undefined;
-    this.socket.write(chunk.subarray(0, this.#used), (error) => {
+    this.socket.write(chunk.subarray(0, this.#usedBytes), (error) => {
       if (error == null) chunks.giveBack(chunk);
     });
-    this.#used = 0;
+    this.#usedBytes = 0;
   };
 }

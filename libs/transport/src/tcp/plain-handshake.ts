@@ -8,21 +8,21 @@ const NONCE_BYTES = 24;
 const LINE_BYTES_MAX = 256;
 
 /**
- * Both sides of a plain connection prove that they know the same key, without showing it. What follows isn't encrypted.
+ * Runs the dialing side of the handshake on an unencrypted connection. Both sides prove that they know the same key, without revealing it.
  *
  * @returns False if the other side doesn't know the key, or doesn't speak this protocol.
  */
 export async function greetPlain(socket: Socket, { id, key }: ChannelSecret): Promise<boolean> {
-  const own = randomBytes(NONCE_BYTES).toString("base64url");
-  socket.write(`${id} ${own}\n`);
-  const [other = "", proof = ""] = (await readLine(socket)).split(" ");
-  if (!isProof(proof, key, `accepts ${own} ${other}`)) return false;
-  socket.write(`${proofOf(key, `dials ${own} ${other}`)}\n`);
+  const ownNonce = randomBytes(NONCE_BYTES).toString("base64url");
+  socket.write(`${id} ${ownNonce}\n`);
+  const [peerNonce = "", proof = ""] = (await readLine(socket)).split(" ");
+  if (!isProof(proof, key, `accepts ${ownNonce} ${peerNonce}`)) return false;
+  socket.write(`${proofOf(key, `dials ${ownNonce} ${peerNonce}`)}\n`);
   return true;
 }
 
 /**
- * The other side of {@link greetPlain}.
+ * The accepting side of {@link dialPlainHandshake}.
  *
  * @param keyOf Returns the key of an id, or `undefined` if it is unknown.
  * @returns The id, or `undefined` if the other side doesn't know its key.
@@ -31,15 +31,15 @@ export async function answerPlain(
   socket: Socket,
   keyOf: (id: string) => Uint8Array | undefined,
 ): Promise<string | undefined> {
-  const [id = "", other = ""] = (await readLine(socket)).split(" ");
+  const [id = "", peerNonce = ""] = (await readLine(socket)).split(" ");
   const key = keyOf(id);
   if (key === undefined) return undefined;
-  const own = randomBytes(NONCE_BYTES).toString("base64url");
-  socket.write(`${own} ${proofOf(key, `accepts ${other} ${own}`)}\n`);
-  return isProof(await readLine(socket), key, `dials ${other} ${own}`) ? id : undefined;
+  const ownNonce = randomBytes(NONCE_BYTES).toString("base64url");
+  socket.write(`${ownNonce} ${proofOf(key, `accepts ${peerNonce} ${ownNonce}`)}\n`);
+  return isProof(await readLine(socket), key, `dials ${peerNonce} ${ownNonce}`) ? id : undefined;
 }
 
-/** What follows the line stays in the socket. @returns "" if no line comes. */
+/** Reads one line, and leaves what follows it in the socket. Returns "" if no line comes. */
 function readLine(socket: Socket): Promise<string> {
   return new Promise((resolve) => {
     let text = "";

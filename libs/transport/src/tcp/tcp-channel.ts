@@ -5,7 +5,7 @@ import type { PeerChannel } from "../direct/peer-channels";
 import { FrameError, FrameReader } from "./frame-reader";
 import { FrameWriter } from "./frame-writer";
 
-/** With more unsent bytes than this, messages take the way through the broker. */
+/** With more unsent bytes than this, messages go through the broker. */
 const UNSENT_BYTES_MAX = 32 * 1024 * 1024;
 
 /** A {@link PeerChannel} on a connection whose other end has proved who it is. */

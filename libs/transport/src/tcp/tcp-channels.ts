@@ -10,9 +10,9 @@ export interface TcpChannelsOptions {
     | {
         /** Default: the address from which it reaches its broker. */
         readonly host?: string | undefined;
-        /** 0: any free one. */
+        /** 0 selects any free port. */
         readonly port: number;
-        /** Default: as its connection to the broker. */
+        /** Default: encrypted if the connection to the broker is. */
         readonly isEncrypted?: boolean | undefined;
       }
     | undefined;
@@ -23,29 +23,29 @@ export interface TcpChannelsOptions {
 export interface TcpChannelsDependencies {
   /** Called if the process can't listen or accept a connection. Others then reach it through the broker. */
   readonly cannotListen: (error: Error) => void;
-  /** Returns false if the process has no room for a connection. Default: it has. */
+  /** Returns false if the process can't afford another connection. Default: all are admitted. */
   readonly admit?: (socket: Socket) => boolean;
 }
 
-interface Expected {
+interface ExpectedChannel {
   readonly key: Uint8Array;
   readonly accepted: (channel: PeerChannel) => void;
 }
 
-/** Both sides run Quorate, so they need no older version of TLS. The key is a secret of both, in place of certificates. */
-const PROTOCOL = { minVersion: "TLSv1.3", maxVersion: "TLSv1.3", ciphers: "TLS_AES_128_GCM_SHA256" } as const;
-/** Longer than a handshake takes on a slow network. */
+/** The TLS settings. Both sides run Quorate, so they need no older version of TLS. They use a pre-shared key instead of certificates. */
+const TLS_OPTIONS = { minVersion: "TLSv1.3", maxVersion: "TLSv1.3", ciphers: "TLS_AES_128_GCM_SHA256" } as const;
+/** The timeout of a handshake, which is enough for a slow network. */
 const HANDSHAKE_MS = 3000;
-/** More than a cluster has processes. Further connections are closed. */
+/** The most incoming connections, which is more than a cluster has processes. Further ones are closed. */
 const CONNECTIONS_MAX = 4096;
 
 /** Opens and accepts direct connections over TCP. They are encrypted where the traffic through the brokers is. */
 export class TcpChannels implements PeerChannels {
-  readonly #expected = new Map<string, Expected>();
+  readonly #expected = new Map<string, ExpectedChannel>();
   #server: Server | undefined;
   #addresses: readonly string[] = [];
   /** True if this process reaches its broker on the same machine. */
-  #isNearBroker = false;
+  #isBrokerLocal = false;
 
   constructor(
     private readonly options: TcpChannelsOptions,
@@ -57,7 +57,7 @@ export class TcpChannels implements PeerChannels {
   }
 
   reachableAt(localAddress: string, isEncrypted: boolean): void {
-    this.#isNearBroker = isLoopback(localAddress);
+    this.#isBrokerLocal = isLoopback(localAddress);
     const { listen, advertisedHosts } = this.options;
     if (listen === undefined || this.#server !== undefined) return;
     const host = listen.host ?? localAddress;
@@ -91,8 +91,8 @@ export class TcpChannels implements PeerChannels {
     if (address === undefined) return done(undefined);
     const [, scheme, host = "", port] = /^(tls|tcp):\/\/(.+):(\d{1,5})$/.exec(address) ?? [];
     // On another machine, a loopback address would lead to a program there.
-    if (host === "" || (isLoopback(host) && !this.#isNearBroker)) return this.dial(others, secret, done);
-    const place = { host, port: Number(port) };
+    if (host === "" || (isLoopback(host) && !this.#isBrokerLocal)) return this.dial(others, secret, done);
+    const endpoint = { host, port: Number(port) };
     let isOver = false;
     const end = (channel?: PeerChannel): void => {
       if (isOver) return;
@@ -107,13 +107,13 @@ export class TcpChannels implements PeerChannels {
     const socket: Socket =
       scheme === "tls"
         ? connectTls({
-            ...PROTOCOL,
-            ...place,
+            ...TLS_OPTIONS,
+            ...endpoint,
             pskCallback: () => ({ psk: secret.key, identity: secret.id }),
             checkServerIdentity: () => undefined, // knowing the key is the identity
           }).once("secureConnect", opened)
-        : connectTcp(place, () => {
-            void greetPlain(socket, secret).then((isKnown) => (isKnown ? opened() : socket.destroy()));
+        : connectTcp(endpoint, () => {
+            void greetPlain(socket, secret).then((isAuthenticated) => (isAuthenticated ? opened() : socket.destroy()));
           });
     socket.setTimeout(HANDSHAKE_MS, () => socket.destroy());
     socket.on("error", () => undefined); // "close" follows
@@ -121,11 +121,11 @@ export class TcpChannels implements PeerChannels {
   }
 
   #encryptedServer(): Server {
-    /** The secret that a handshake has named. */
+    /** The id of the secret that each socket's handshake has named. */
     const ids = new WeakMap<TLSSocket, string>();
     return createTlsServer(
       {
-        ...PROTOCOL,
+        ...TLS_OPTIONS,
         handshakeTimeout: HANDSHAKE_MS,
         pskCallback: (socket, id) => {
           ids.set(socket, id);

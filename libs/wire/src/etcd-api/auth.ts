@@ -8,7 +8,7 @@ const { READ, WRITE, READWRITE } = authpb.Permission.Type;
 
 type WireCommand = quorate.internal.v1.AuthCommand.$Properties;
 
-/** A gateway has one object for all requests with the same token. */
+/** A cache of encoded callers. A gateway has one `Caller` object for all requests with the same token. */
 const encodedCallers = new WeakMap<Caller, Uint8Array>();
 
 export function encodeCaller(caller: Caller): Uint8Array {
@@ -33,7 +33,7 @@ export function callerOf(message: quorate.internal.v1.Caller.$Properties): Calle
 }
 
 export function encodeAuthCommand(command: AuthCommand): Uint8Array {
-  return wire.AuthCommand.encode(wireCommand(command)).finish();
+  return wire.AuthCommand.encode(commandToWire(command)).finish();
 }
 
 /** @throws {DecodeError} */
@@ -84,7 +84,7 @@ export function decodeAuthCommand(bytes: Uint8Array): AuthCommand {
   throw new DecodeError("AuthCommand", "its kind is not known", { unknownKind: true });
 }
 
-function wireCommand(command: AuthCommand): WireCommand {
+function commandToWire(command: AuthCommand): WireCommand {
   const { action } = command;
   switch (action) {
     case "enable":
@@ -126,14 +126,18 @@ export function wirePermission({ access, key, rangeEnd }: KeyPermission): authpb
   return { permType: WIRE_ACCESS[access], key, ...(rangeEnd && { rangeEnd }) };
 }
 
-/** An unknown kind of access means none that this build could check, so it is refused. @throws {DecodeError} */
+/**
+ * Converts a permission. An unknown kind of access is refused, because this release could not check it.
+ *
+ * @throws {DecodeError}
+ */
 export function permissionOf({ permType, key, rangeEnd }: authpb.Permission.$Properties): KeyPermission {
   const access = ACCESS.get(permType ?? READ);
   if (access === undefined) throw new DecodeError("Permission", `its type ${permType} is not known`);
   return { access, ...rangeOf(key, rangeEnd) };
 }
 
-/** As in etcd, an empty range end means one key. */
+/** Converts a key range. As in etcd, an empty range end means one key. */
 export function rangeOf(
   key: Uint8Array | null | undefined,
   rangeEnd: Uint8Array | null | undefined,

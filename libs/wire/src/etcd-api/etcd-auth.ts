@@ -17,7 +17,7 @@ export interface EtcdAuthRows {
 
 const ENABLED = utf8("authEnabled");
 const REVISION = utf8("authRevision");
-/** That of an etcd without users. The oldest databases have no revision. */
+/** The auth revision of an etcd without users. It is also used for the oldest databases, which have no revision. */
 const FIRST_REVISION = 1;
 
 export function encodeEtcdAuth({ isEnabled, revision, users, roles }: AuthState): EtcdAuthRows {
@@ -28,13 +28,15 @@ export function encodeEtcdAuth({ isEnabled, revision, users, roles }: AuthState)
       { key: ENABLED, value: Uint8Array.of(Number(isEnabled)) },
       { key: REVISION, value: revisionRow },
     ],
-    users: ordered([...users.values()].map(rowOfUser)),
-    roles: ordered([...roles.values()].map(rowOfRole)),
+    users: sortedByKey([...users.values()].map(encodeUserRow)),
+    roles: sortedByKey([...roles.values()].map(encodeRoleRow)),
   };
 }
 
 /**
- * @param tokenKey For tokens of the new cluster. Those of etcd end.
+ * Converts etcd's rows to the users and roles of a new cluster.
+ *
+ * @param tokenKey The key for the tokens of the new cluster. The tokens of etcd become invalid.
  * @throws {DecodeError}
  */
 export function decodeEtcdAuth(rows: EtcdAuthRows, tokenKey: string): AuthState {
@@ -47,12 +49,12 @@ export function decodeEtcdAuth(rows: EtcdAuthRows, tokenKey: string): AuthState 
   );
   return authOf(
     { isEnabled, revision, tokenKey: isEnabled ? tokenKey : "" },
-    rows.users.map(({ value }) => userOf(value, revision)),
-    rows.roles.map(({ value }) => roleOf(value)),
+    rows.users.map(({ value }) => decodeUser(value, revision)),
+    rows.roles.map(({ value }) => decodeRole(value)),
   );
 }
 
-function rowOfUser({ name, passwordHash, roles, noPassword }: User): EtcdRow {
+function encodeUserRow({ name, passwordHash, roles, noPassword }: User): EtcdRow {
   const key = utf8(name);
   const value = authpb.User.encode({
     name: key,
@@ -63,13 +65,13 @@ function rowOfUser({ name, passwordHash, roles, noPassword }: User): EtcdRow {
   return { key, value };
 }
 
-function rowOfRole({ name, permissions }: Role): EtcdRow {
+function encodeRoleRow({ name, permissions }: Role): EtcdRow {
   const key = utf8(name);
   const keyPermission = permissions.map(wirePermission);
   return { key, value: authpb.Role.encode({ name: key, keyPermission }).finish() };
 }
 
-function userOf(bytes: Uint8Array, since: number): User {
+function decodeUser(bytes: Uint8Array, since: number): User {
   const { name, password, roles, options } = decodeMessage("User", authpb.User, bytes);
   return {
     name: textOf(name),
@@ -80,11 +82,11 @@ function userOf(bytes: Uint8Array, since: number): User {
   };
 }
 
-function roleOf(bytes: Uint8Array): Role {
+function decodeRole(bytes: Uint8Array): Role {
   const { name, keyPermission } = decodeMessage("Role", authpb.Role, bytes);
   return { name: textOf(name), permissions: keyPermission.map(permissionOf) };
 }
 
-function ordered(rows: readonly EtcdRow[]): readonly EtcdRow[] {
-  return [...rows].sort((one, other) => compareBytes(one.key, other.key));
+function sortedByKey(rows: readonly EtcdRow[]): readonly EtcdRow[] {
+  return [...rows].sort((left, right) => compareBytes(left.key, right.key));
 }

@@ -49,25 +49,25 @@ export function decodeTxnRequest(bytes: Uint8Array): TxnRequest {
 /** A compaction request of a client. */
 export interface CompactRequest {
   readonly revision: Revision;
-  /** True: answer only after the space is free. */
+  /** If true, the response is sent only after the space is free. */
   readonly physical: boolean;
 }
 
 /** @throws {DecodeError} */
 export function decodeCompactRequest(bytes: Uint8Array): CompactRequest {
   const message = decodeMessage("CompactionRequest", etcdserverpb.CompactionRequest, bytes);
-  return { revision: revisionOf(message.revision), physical: message.physical ?? false };
+  return { revision: revisionFromWire(message.revision), physical: message.physical ?? false };
 }
 
 /** @returns The revision up to which to hash; 0 means the current one. @throws {DecodeError} */
 export function decodeHashKvRequest(bytes: Uint8Array): Revision {
-  return revisionOf(decodeMessage("HashKVRequest", etcdserverpb.HashKVRequest, bytes).revision);
+  return revisionFromWire(decodeMessage("HashKVRequest", etcdserverpb.HashKVRequest, bytes).revision);
 }
 
 /** @throws {DecodeError} */
 export function decodeLeaseGrantRequest(bytes: Uint8Array): LeaseGrantRequest {
   const message = decodeMessage("LeaseGrantRequest", etcdserverpb.LeaseGrantRequest, bytes);
-  return { id: leaseOf(message.ID), ttlSeconds: saturatingNumber(message.TTL ?? 0) };
+  return { id: leaseIdFromWire(message.ID), ttlSeconds: saturatingNumber(message.TTL ?? 0) };
 }
 
 export function encodeLeaseGrantRequest({ id, ttlSeconds }: LeaseGrantRequest): Uint8Array {
@@ -76,12 +76,12 @@ export function encodeLeaseGrantRequest({ id, ttlSeconds }: LeaseGrantRequest): 
 
 /** @throws {DecodeError} */
 export function decodeLeaseRevokeRequest(bytes: Uint8Array): LeaseRevokeRequest {
-  return { id: leaseOf(decodeMessage("LeaseRevokeRequest", etcdserverpb.LeaseRevokeRequest, bytes).ID) };
+  return { id: leaseIdFromWire(decodeMessage("LeaseRevokeRequest", etcdserverpb.LeaseRevokeRequest, bytes).ID) };
 }
 
 /** @throws {DecodeError} */
 export function decodeLeaseKeepAliveRequest(bytes: Uint8Array): LeaseId {
-  return leaseOf(decodeMessage("LeaseKeepAliveRequest", etcdserverpb.LeaseKeepAliveRequest, bytes).ID);
+  return leaseIdFromWire(decodeMessage("LeaseKeepAliveRequest", etcdserverpb.LeaseKeepAliveRequest, bytes).ID);
 }
 
 /** @throws {DecodeError} */
@@ -91,7 +91,7 @@ export function decodeLeaseTimeToLiveRequest(bytes: Uint8Array): {
   readonly keys: boolean;
 } {
   const message = decodeMessage("LeaseTimeToLiveRequest", etcdserverpb.LeaseTimeToLiveRequest, bytes);
-  return { id: leaseOf(message.ID), keys: message.keys ?? false };
+  return { id: leaseIdFromWire(message.ID), keys: message.keys ?? false };
 }
 
 function rangeRequest(message: etcdserverpb.RangeRequest.$Properties): RangeRequest {
@@ -99,16 +99,16 @@ function rangeRequest(message: etcdserverpb.RangeRequest.$Properties): RangeRequ
     key: message.key ?? EMPTY_BYTES,
     rangeEnd: message.rangeEnd ?? undefined,
     limit: saturatingNumber(message.limit ?? 0),
-    revision: revisionOf(message.revision),
+    revision: revisionFromWire(message.revision),
     sortOrder: SORT_ORDERS[message.sortOrder ?? 0] ?? "unknown",
     sortTarget: SORT_TARGETS[message.sortTarget ?? 0] ?? "unknown",
     serializable: message.serializable ?? false,
     keysOnly: message.keysOnly ?? false,
     countOnly: message.countOnly ?? false,
-    minModRevision: revisionOf(message.minModRevision),
-    maxModRevision: revisionOf(message.maxModRevision),
-    minCreateRevision: revisionOf(message.minCreateRevision),
-    maxCreateRevision: revisionOf(message.maxCreateRevision),
+    minModRevision: revisionFromWire(message.minModRevision),
+    maxModRevision: revisionFromWire(message.maxModRevision),
+    minCreateRevision: revisionFromWire(message.minCreateRevision),
+    maxCreateRevision: revisionFromWire(message.maxCreateRevision),
   };
 }
 
@@ -116,7 +116,7 @@ function putRequest(message: etcdserverpb.PutRequest.$Properties): PutRequest {
   return {
     key: message.key ?? EMPTY_BYTES,
     value: message.value ?? EMPTY_BYTES,
-    lease: leaseOf(message.lease),
+    lease: leaseIdFromWire(message.lease),
     prevKv: message.prevKv ?? false,
     ignoreValue: message.ignoreValue ?? false,
     ignoreLease: message.ignoreLease ?? false,
@@ -133,7 +133,7 @@ function deleteRangeRequest(message: etcdserverpb.DeleteRangeRequest.$Properties
 
 function txnRequest(message: etcdserverpb.TxnRequest.$Properties): TxnRequest {
   return {
-    compare: (message.compare ?? []).map(compareOf),
+    compare: (message.compare ?? []).map(compareFromWire),
     success: (message.success ?? []).map(requestOp),
     failure: (message.failure ?? []).map(requestOp),
   };
@@ -149,7 +149,7 @@ function requestOp(message: etcdserverpb.RequestOp.$Properties): RequestOp {
   return { kind: "none" };
 }
 
-function compareOf(message: etcdserverpb.Compare.$Properties): Compare {
+function compareFromWire(message: etcdserverpb.Compare.$Properties): Compare {
   const result = COMPARE_RESULTS[message.result ?? 0];
   // etcd accepts any number here and then treats the condition as true. No client sends one, so it is refused.
   if (result === undefined) throw new DecodeError("Compare", `result ${message.result} is not known`);
@@ -174,7 +174,7 @@ function compareTarget(message: etcdserverpb.Compare.$Properties): CompareTarget
     case Target.VALUE:
       return { kind: "value", operand: message.value ?? EMPTY_BYTES };
     case Target.LEASE:
-      return { kind: "lease", operand: leaseOf(message.lease) };
+      return { kind: "lease", operand: leaseIdFromWire(message.lease) };
     default:
       throw new DecodeError("Compare", `target ${message.target} is not known`);
   }
@@ -184,10 +184,10 @@ const SORT_ORDERS: readonly SortOrder[] = ["none", "ascend", "descend"];
 const SORT_TARGETS: readonly SortTarget[] = ["key", "version", "create", "mod", "value"];
 const COMPARE_RESULTS: readonly Compare["result"][] = ["equal", "greater", "less", "not-equal"];
 
-function revisionOf(value: WireInt64 | null | undefined): Revision {
+function revisionFromWire(value: WireInt64 | null | undefined): Revision {
   return saturatingNumber(value ?? 0) as Revision;
 }
 
-function leaseOf(value: WireInt64 | null | undefined): LeaseId {
+function leaseIdFromWire(value: WireInt64 | null | undefined): LeaseId {
   return value == null ? NO_LEASE : (signedId(value) as LeaseId);
 }

@@ -32,7 +32,7 @@ import {
   wireId,
 } from "@quorate/protocol";
 
-/** The answering member. This part of the response header is always the same. */
+/** The cluster and the member that responds. This part of the response header is always the same. */
 export interface ResponseOrigin {
   readonly clusterId: bigint;
   readonly memberId: bigint;
@@ -58,7 +58,7 @@ export interface HashKvResponse {
 }
 
 /** The maximum number of cached encoders for other members. A cluster has fewer members. */
-const OTHERS_MAX = 64;
+const CACHED_ENCODERS_MAX = 64;
 
 /**
  * Encodes responses of the core as etcdserverpb messages for clients.
@@ -69,7 +69,7 @@ const OTHERS_MAX = 64;
 export class ResponseEncoder {
   /** The encoded `cluster_id` and `member_id`, which are equal in all headers. */
   readonly #encodedOrigin: Uint8Array;
-  readonly #others = new Map<bigint, ResponseEncoder>();
+  readonly #encodersByMember = new Map<bigint, ResponseEncoder>();
 
   constructor(private readonly origin: ResponseOrigin) {
     this.#encodedOrigin = new Writer()
@@ -83,11 +83,11 @@ export class ResponseEncoder {
   /** Returns the encoder for responses in the name of another member, or this one if `memberId` is `undefined`. */
   as(memberId: bigint | undefined): ResponseEncoder {
     if (memberId === undefined || memberId === this.origin.memberId) return this;
-    const known = this.#others.get(memberId);
-    if (known !== undefined) return known;
-    if (this.#others.size >= OTHERS_MAX) this.#others.clear();
+    const cached = this.#encodersByMember.get(memberId);
+    if (cached !== undefined) return cached;
+    if (this.#encodersByMember.size >= CACHED_ENCODERS_MAX) this.#encodersByMember.clear();
     const encoder = new ResponseEncoder({ ...this.origin, memberId });
-    this.#others.set(memberId, encoder);
+    this.#encodersByMember.set(memberId, encoder);
     return encoder;
   }
 
@@ -115,7 +115,7 @@ export class ResponseEncoder {
     writeTxn(writer, response);
     return writer.finish(true);
   }
-  /** Also for all other responses that have only a header. */
+  /** Encodes a CompactionResponse. It also serves for all other responses that have only a header. */
   compact(response: { readonly revision: Revision }, raftTerm: number): Uint8Array {
     const size = this.#encodedOrigin.length + numberSize(response.revision) + numberSize(raftTerm);
     const writer = new PartWriter(fieldSize(size), Buffer.allocUnsafe);
@@ -172,14 +172,14 @@ export class ResponseEncoder {
     );
   }
 
-  /** An AuthState message. */
+  /** Encodes an AuthState message. */
   auth({ revision, quotaDigest }: AuthResponse, state: Uint8Array, raftTerm: number): Uint8Array {
     const writer = this.#begin(revision, raftTerm).uint32(tag(2, BYTES)).bytes(state);
     writer.uint32(tag(3, VARINT)).uint64(quotaDigest);
     return writer.finish(true);
   }
 
-  /** Without a quota it has only a header, like a QuotaRemoveResponse. */
+  /** Encodes a QuotaSetResponse. Without a quota it has only a header, like a QuotaRemoveResponse. */
   quota({ revision, quota }: QuotaResponse, raftTerm: number): Uint8Array {
     const writer = this.#begin(revision, raftTerm);
     return quorate.api.v1.QuotaSetResponse.encode({ quota: quota ?? null }, writer).finish(true);

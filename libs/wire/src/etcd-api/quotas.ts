@@ -9,13 +9,10 @@ import {
 } from "@quorate/state-machine";
 
 export function encodeQuotaCommand(command: QuotaCommand): Uint8Array {
-  const message =
-    command.action === "count"
-      ? { count: true }
-      : command.action === "set"
-        ? { set: command }
-        : { remove: command };
-  return quorate.internal.v1.QuotaCommand.encode(message).finish();
+  const { QuotaCommand: WireQuotaCommand } = quorate.internal.v1;
+  if (command.action === "count") return WireQuotaCommand.encode({ count: true }).finish();
+  const message = command.action === "set" ? { set: command } : { remove: command };
+  return WireQuotaCommand.encode(message).finish();
 }
 
 /** @throws {DecodeError} */
@@ -34,7 +31,7 @@ export function quotaDefinitionOf(message: quorate.api.v1.QuotaSetRequest.$Prope
     const limit = message.limits?.[name];
     if (limit != null) limits[name] = saturatingNumber(limit);
   }
-  return { prefix: bytesOf(message.prefix), user: message.user ?? "", limits };
+  return { prefix: bytesOrEmpty(message.prefix), user: message.user ?? "", limits };
 }
 
 /** @param liveOnly See `QuotaQuery`. */
@@ -49,15 +46,15 @@ export function encodeQuotaQuery(
 export function decodeQuotaQuery(bytes: Uint8Array): QuotaQuery {
   const { list, liveOnly } = decodeMessage("QuotaQuery", quorate.internal.v1.QuotaQuery, bytes);
   return {
-    prefix: bytesOf(list?.prefix),
+    prefix: bytesOrEmpty(list?.prefix),
     user: list?.user ?? "",
-    from: bytesOf(list?.from),
+    from: bytesOrEmpty(list?.from),
     limit: saturatingNumber(list?.limit ?? 0),
     isLiveOnly: liveOnly,
   };
 }
 
-/** protobufjs has an empty array for absent bytes. */
-function bytesOf(field: Uint8Array | null | undefined): Uint8Array {
+/** Returns a bytes field, or `EMPTY_BYTES` if it is absent. protobufjs has a plain empty array for absent bytes. */
+function bytesOrEmpty(field: Uint8Array | null | undefined): Uint8Array {
   return field == null || field.length === 0 ? EMPTY_BYTES : field;
 }

@@ -16,16 +16,13 @@ import { fieldSize, leaseSize, numberSize, PartWriter, repeatedSize } from "@quo
  * it again.
  */
 export const PART_BYTES = 448 * 1024;
-/** No gRPC client takes a larger message. Measuring stops there. */
+/** The size limit of a response, because no gRPC client accepts a larger message. Measuring stops there. */
 const TOTAL_BYTES_MAX = 2 ** 31;
 
 /** The number of key-values to visit between two pauses: a fraction of a millisecond. */
-const PAUSE_AFTER = 4096;
+const KEY_VALUES_PER_PAUSE = 4096;
 
-/**
- * The encoded fields of a response without its header. The size of all of them comes first, then the parts of {@link PART_BYTES}; the last
- * one may be smaller. `undefined` means that the caller may pause here. A response that no client takes has a size, but no parts.
- */
+/** Yields the encoded fields of a response without its header. The total size comes first, then the parts of {@link PART_BYTES}; the last one may be smaller. `undefined` means that the caller may pause here. A response above {@link TOTAL_BYTES_MAX} has a size, but no parts. */
 export type ResponseParts = Generator<number | Uint8Array | undefined, void>;
 
 /** The field `count` of a RangeResponse, with the value 0. */
@@ -42,25 +39,25 @@ const KEY_VALUE_BYTES = 24;
 
 /** True if the encoded response is larger than about `bytes`, or has unread key-values. Stops counting as soon as the result is known. */
 export function isLargeResponse(op: ResponseOp, bytes: number): boolean {
-  return bytesLeftBy(op, bytes) < 0;
+  return subtractSize(op, bytes) < 0;
 }
 
 /** Returns `bytes` minus the size of the response, or a negative number if the response is larger. */
-function bytesLeftBy(op: ResponseOp, bytes: number): number {
-  let left = bytes;
+function subtractSize(op: ResponseOp, bytes: number): number {
+  let remaining = bytes;
   if (op.kind === "txn") {
-    for (const inner of op.response.responses) if (left >= 0) left = bytesLeftBy(inner, left - OP_BYTES);
-    return left;
+    for (const inner of op.response.responses) if (remaining >= 0) remaining = subtractSize(inner, remaining - OP_BYTES);
+    return remaining;
   }
   if (op.response.unread !== undefined) return -1;
   for (const { key, value } of kvsOf(op)) {
-    left -= key.length + value.length + KEY_VALUE_BYTES;
-    if (left < 0) break;
+    remaining -= key.length + value.length + KEY_VALUE_BYTES;
+    if (remaining < 0) break;
   }
-  return left;
+  return remaining;
 }
 
-/** The bytes of the key-values that a response keeps in memory until it is sent. */
+/** Estimates the bytes of the key-values that a response keeps in memory until it is sent. */
 export function heldBytesOf(op: ResponseOp): number {
   if (op.kind === "txn") return op.response.responses.reduce((sum, inner) => sum + heldBytesOf(inner), 0);
   return kvsOf(op).reduce((sum, { key, value }) => sum + key.length + value.length + KEY_VALUE_BYTES, 0);
@@ -84,13 +81,13 @@ export function* responseParts(op: ResponseOp, ranges: UnreadRanges): ResponsePa
   const totalBytes = yield* response.measure(op);
   // A size of 0 means a lost response. A range is empty if its keys were deleted before the gateway asked for it in parts.
   if (totalBytes === 0 && op.kind === "range")
-    return yield* partsOf(ZERO_COUNT.length, (writer) => [writer.raw(ZERO_COUNT)]);
-  yield* partsOf(totalBytes, (writer) => response.write(writer, op));
+    return yield* generateParts(ZERO_COUNT.length, (writer) => [writer.raw(ZERO_COUNT)]);
+  yield* generateParts(totalBytes, (writer) => response.write(writer, op));
 }
 
 type KeyChunks = Iterable<readonly Uint8Array[]>;
 
-/** The `keys` of a LeaseTimeToLiveResponse. Both arguments have the same keys: the first is read for their size. */
+/** Encodes the `keys` of a LeaseTimeToLiveResponse in parts. Both arguments yield the same keys: the first is read to measure them, the second to write them. */
 export function* leaseKeyParts(measured: KeyChunks, written: KeyChunks): ResponseParts {
   let totalBytes = 0;
   for (const chunk of measured) {
@@ -98,8 +95,8 @@ export function* leaseKeyParts(measured: KeyChunks, written: KeyChunks): Respons
     yield undefined;
   }
   // A size of 0 means a lost response. The keys may have been deleted before the gateway asked for them in parts.
-  if (totalBytes === 0) return yield* partsOf(UNKNOWN_FIELD.length, (writer) => [writer.raw(UNKNOWN_FIELD)]);
-  yield* partsOf(totalBytes, (writer) => writeLeaseKeys(writer, written));
+  if (totalBytes === 0) return yield* generateParts(UNKNOWN_FIELD.length, (writer) => [writer.raw(UNKNOWN_FIELD)]);
+  yield* generateParts(totalBytes, (writer) => writeLeaseKeys(writer, written));
 }
 
 function* writeLeaseKeys(writer: PartWriter, chunks: KeyChunks): Generator<void, void> {
@@ -109,8 +106,12 @@ function* writeLeaseKeys(writer: PartWriter, chunks: KeyChunks): Generator<void,
   }
 }
 
-/** @param write Yields whenever it has written a little. */
-function* partsOf(totalBytes: number, write: (writer: PartWriter) => Iterable<void>): ResponseParts {
+/**
+ * Yields the total size, and then the parts that `write` fills.
+ *
+ * @param write Yields whenever it has written a little.
+ */
+function* generateParts(totalBytes: number, write: (writer: PartWriter) => Iterable<void>): ResponseParts {
   yield totalBytes;
   if (totalBytes > TOTAL_BYTES_MAX) return;
   const writer = new PartWriter(Math.min(totalBytes, PART_BYTES));
@@ -138,14 +139,14 @@ const OP_FIELDS: Readonly<Record<ResponseOp["kind"], number>> = {
   txn: 4,
 };
 
-type RangeEnd = Pick<RangeResponse, "more" | "count">;
+type RangeTrailer = Pick<RangeResponse, "more" | "count">;
 
 /** Measures a response, and then writes it. Two passes are needed, because each length is written before its content. */
 class MeasuredResponse {
   /** The size of each response in a transaction, with its header. */
   readonly #sizes = new Map<ResponseOp, number>();
-  /** Of each range. */
-  readonly #ends = new Map<ResponseOp, RangeEnd>();
+  /** The fields `more` and `count` of each range. */
+  readonly #trailers = new Map<ResponseOp, RangeTrailer>();
 
   constructor(private readonly ranges: UnreadRanges) {}
 
@@ -154,7 +155,7 @@ class MeasuredResponse {
     if (op.kind !== "txn") return yield* this.#measureKeys(op);
     let total = op.response.succeeded ? 2 : 0;
     for (const inner of op.response.responses) {
-      const size = fieldSize(numberSize(revisionOf(inner))) + (yield* this.measure(inner));
+      const size = fieldSize(numberSize(headerRevision(inner))) + (yield* this.measure(inner));
       this.#sizes.set(inner, size);
       total += fieldSize(fieldSize(size));
       if (total > TOTAL_BYTES_MAX) break;
@@ -164,7 +165,7 @@ class MeasuredResponse {
 
   *#measureKeys(op: KeyOp): Generator<undefined, number> {
     const { unread } = op.response;
-    const chunks = unread === undefined ? chunksOf(kvsOf(op), () => 0) : this.ranges.measure(unread);
+    const chunks = unread === undefined ? splitIntoChunks(kvsOf(op), () => 0) : this.ranges.measure(unread);
     let size = 0;
     let next = chunks.next();
     for (; next.done !== true; next = chunks.next()) {
@@ -173,9 +174,9 @@ class MeasuredResponse {
       yield undefined;
     }
     if (op.kind !== "range") return size + (op.kind === "put" ? 0 : numberSize(op.response.deleted));
-    const end = next.value ?? op.response;
-    this.#ends.set(op, end);
-    return size + (end.more ? 2 : 0) + numberSize(end.count);
+    const trailer = next.value ?? op.response;
+    this.#trailers.set(op, trailer);
+    return size + (trailer.more ? 2 : 0) + numberSize(trailer.count);
   }
 
   *write(writer: PartWriter, op: ResponseOp): Generator<void, void> {
@@ -185,8 +186,8 @@ class MeasuredResponse {
       const size = this.#sizes.get(inner)!;
       writer.begin(3, fieldSize(size));
       writer.begin(OP_FIELDS[inner.kind], size);
-      writer.begin(1, numberSize(revisionOf(inner)));
-      writer.number(3, revisionOf(inner));
+      writer.begin(1, numberSize(headerRevision(inner)));
+      writer.number(3, headerRevision(inner));
       yield* this.write(writer, inner);
     }
     yield;
@@ -195,11 +196,11 @@ class MeasuredResponse {
   *#writeKeys(writer: PartWriter, op: KeyOp): Generator<void, void> {
     const { unread } = op.response;
     if (op.kind === "delete-range") writer.number(2, op.response.deleted);
-    for (const chunk of unread === undefined ? chunksOf(kvsOf(op), keyValueSize) : this.ranges.read(unread)) {
+    for (const chunk of unread === undefined ? splitIntoChunks(kvsOf(op), keyValueSize) : this.ranges.read(unread)) {
       for (const kv of chunk) writeKeyValue(writer, op.kind === "delete-range" ? 3 : 2, kv);
       yield;
     }
-    const { more = false, count = 0 } = this.#ends.get(op) ?? {};
+    const { more = false, count = 0 } = this.#trailers.get(op) ?? {};
     writer.number(3, more ? 1 : 0);
     writer.number(4, count);
     yield;
@@ -207,18 +208,18 @@ class MeasuredResponse {
 }
 
 /** The revision in the header of a response inside a transaction. The header of a nested transaction has none. */
-function revisionOf(op: ResponseOp): number {
+function headerRevision(op: ResponseOp): number {
   return op.kind === "txn" ? 0 : op.response.revision;
 }
 
 /** Divides a list so that each chunk fills at most about one part. */
-function* chunksOf<Item>(
+function* splitIntoChunks<Item>(
   items: readonly Item[],
-  bytesOf: (item: Item) => number,
+  sizeOf: (item: Item) => number,
 ): Generator<readonly Item[], undefined> {
   for (let from = 0, to = 0; from < items.length; from = to) {
-    for (let bytes = 0; to < items.length && to - from < PAUSE_AFTER && bytes < PART_BYTES; to += 1)
-      bytes += bytesOf(items[to]!);
+    for (let bytes = 0; to < items.length && to - from < KEY_VALUES_PER_PAUSE && bytes < PART_BYTES; to += 1)
+      bytes += sizeOf(items[to]!);
     yield items.slice(from, to);
   }
 }

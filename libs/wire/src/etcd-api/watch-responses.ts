@@ -32,7 +32,7 @@ export type WatchRequest =
     }
   | { readonly kind: "cancel"; readonly watchId: bigint }
   | { readonly kind: "progress" }
-  /** Without a known kind. Ignored, as in etcd. */
+  /** A request of no known kind. It is ignored, as in etcd. */
   | { readonly kind: "none" };
 
 export interface WatchResponse {
@@ -51,7 +51,11 @@ export interface WatchResponse {
   readonly events?: readonly Uint8Array[];
 }
 
-/** Keys are copied, because a watcher may live as long as its client. @throws {DecodeError} */
+/**
+ * Decodes a WatchRequest. Keys are copied, because a watcher may live as long as its client.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeWatchRequest(bytes: Uint8Array): WatchRequest {
   const message = decodeMessage("WatchRequest", etcdserverpb.WatchRequest, bytes);
   if (message.createRequest) return createRequest(message.createRequest);
@@ -87,7 +91,7 @@ const FIRST_KEY = new Uint8Array([0]);
 
 const EVENTS_FIELD = 11;
 
-/** Copies each event once. */
+/** Encodes a WatchResponse, and copies each event only once. */
 export function encodeWatchResponse(response: WatchResponse): Uint8Array {
   const head = writeHead(response).finish(true);
   return response.events === undefined ? head : withEvents(head, response.events);
@@ -98,7 +102,7 @@ export function encodeBeforeEvent(response: Omit<WatchResponse, "events">, event
   return writeHead(response).uint32(tag(EVENTS_FIELD, BYTES)).uint32(event.length).finish(true);
 }
 
-/** Writes the fields directly, because a gateway does this for every event. */
+/** Writes all fields except the events. It writes them directly, without a message object, because a gateway does this for every event. */
 function writeHead(response: WatchResponse): Writer {
   const { origin, revision, watchId, compactRevision = 0, cancelReason = "" } = response;
   const writer = Writer.create();

@@ -32,7 +32,7 @@ export interface FedEvent {
   readonly prevKv: KeyValue | undefined;
 }
 
-/** The part of the history that a batch stands for. */
+/** The range of revisions that a batch of the feed covers. */
 export interface FeedSpan extends AuthStamp {
   readonly prevRevision: Revision;
   readonly revision: Revision;
@@ -47,11 +47,11 @@ export interface FeedBatchHead extends FeedSpan {
    * then reads them as history.
    */
   readonly bare: boolean;
-  /** Set if the events are too large: each changed key starts with one of these. */
+  /** Set if the events are too large to be sent. Each changed key then starts with one of these prefixes. */
   readonly changedPrefixes?: readonly Uint8Array[];
   /** The events lack their previous key-values, because no fan-out has asked for them. */
   readonly withoutPrevious?: boolean;
-  /** Set if some writes of the batch are sampled. */
+  /** The trace contexts, if some writes of the batch are sampled for tracing. */
   readonly traces?: RevisionTraces | undefined;
 }
 
@@ -68,24 +68,25 @@ export interface FeedPosition extends AuthStamp {
   readonly leader: MemberId | undefined;
   readonly revision: Revision;
   readonly compactRevision: Revision;
-  /** Users must log in. */
+  /** True if authentication is enabled, so that users must log in. */
   readonly isAuthEnabled: boolean;
-  /** The feed goes to the subject that the fan-out has named. Otherwise it is on the subject for all fan-outs. */
+  /** True if the feed goes to the subject that the fan-out has named. Otherwise it is on the subject for all fan-outs. */
   readonly atOwnSubject: boolean;
   /** See `leaderLostAfterMs`. */
   readonly leaderLostAfterMs: number;
 }
 
+/** A fan-out's request for the feed of a raft-node. */
 export interface FeedRequest {
-  /** False: batches without events are enough. */
+  /** True if the fan-out has watchers. Otherwise batches without events are enough. */
   readonly events: boolean;
-  /** No watcher needs previous key-values. */
+  /** True if no watcher needs previous key-values. */
   readonly withoutPrev?: boolean;
-  /** A subject that only this fan-out receives. "": it has named none. */
+  /** A subject that only this fan-out receives, or "" if it has none. */
   readonly ownSubject: string;
-  /** What the fan-out tells about itself for overviews. */
+  /** The fan-out's status report, for overviews of the cluster. */
   readonly note?: { readonly sender: string; readonly json: string } | undefined;
-  /** In place of `note`: a note of the kind "presence". The message then asks for no feed. */
+  /** A status report of the kind "presence", instead of `note`. The message then requests no feed. */
   readonly presence?: FeedRequest["note"];
 }
 
@@ -123,11 +124,11 @@ export type HistoryResponse =
       /** The users and roles, if they were requested and the node knows of them. */
       readonly users?: Uint8Array;
       readonly authVersion: number;
-      /** Set if no majority has confirmed a linearizable read. */
+      /** Set if no quorum has confirmed a linearizable read. */
       readonly isUnconfirmed?: true;
     };
 
-/** Copies each value once, into memory that can move to another thread. */
+/** Encodes a batch of the feed. It copies each value once, into memory that can be transferred to another thread. */
 export function encodeFeedBatch(head: FeedBatchHead, events: readonly FedEvent[]): Uint8Array {
   const { prevRevision, revision, compactRevision, term, authVersion, changedPrefixes = [] } = head;
   const bare = Number(head.bare);
@@ -163,7 +164,7 @@ export function decodeFeedBatch(bytes: Uint8Array): FeedBatchMessage {
     revision: revisionOf(message.revision),
     compactRevision: saturatingNumber(message.compactRevision) as Revision,
     term: termOf(message.term),
-    events: message.events.map(watchEvent),
+    events: message.events.map(watchEventFromWire),
     bare: message.bare,
     ...(message.changedPrefixes.length > 0 && { changedPrefixes: message.changedPrefixes }),
     ...(message.withoutPrev && { withoutPrevious: true }),
@@ -172,7 +173,7 @@ export function decodeFeedBatch(bytes: Uint8Array): FeedBatchMessage {
   };
 }
 
-/** @param events True if there are watchers. Otherwise the node sends batches without events. */
+/** Encodes a fan-out's request for the feed. */
 export function encodeFeedRequest({ note, presence, ...request }: FeedRequest): Uint8Array {
   return wire.FeedRequest.encode({
     ...request,
@@ -249,7 +250,7 @@ export function encodeHistoryRequest(request: HistoryRequest): Uint8Array {
 export function decodeHistoryRequest(bytes: Uint8Array): HistoryRequest {
   const message = decodeMessage("HistoryRequest", wire.HistoryRequest, bytes);
   const { fromSub, bytesMax, parts, withoutPrev, withUsers, linearizable, wasSynced } = message;
-  // Such a fan-out would take a part of a revision for all of it.
+  // A fan-out that doesn't set `parts` would take a part of a revision for all of it.
   if (!parts) throw new DecodeError("HistoryRequest", "the build of its sender is too old");
   const ranges = message.ranges.map(({ key, rangeEnd }) => ({
     key: key ?? EMPTY_BYTES,
@@ -307,7 +308,7 @@ export function decodeHistoryResponse(bytes: Uint8Array): HistoryResponse {
     compactRevision,
     fromSub,
     next,
-    events: message.events.map(watchEvent),
+    events: message.events.map(watchEventFromWire),
     skipped: message.skipped,
     ...(users.length > 0 ? { users } : {}),
     ...authStampOf(message),
@@ -323,7 +324,7 @@ function writeFeedEvent(writer: PartWriter, { event, prevKv }: FedEvent): void {
   const eventBytes = headBytes + previousSize(prevKv);
   writer.begin(EVENTS_FIELD, fieldSize(eventBytes) + numberSize(headBytes));
   writer.begin(1, eventBytes);
-  writer.number(1, typeOf(event));
+  writer.number(1, wireEventType(event));
   writeKeyValue(writer, 2, event.kv);
   if (prevKv !== undefined) writeKeyValue(writer, 3, prevKv);
   writer.number(2, headBytes);
@@ -340,18 +341,18 @@ function feedEventsSize(events: readonly FedEvent[]): number {
 
 /** The size of an mvccpb.Event without its previous key-value. */
 function headSize(event: Event): number {
-  return numberSize(typeOf(event)) + fieldSize(keyValueSize(event.kv));
+  return numberSize(wireEventType(event)) + fieldSize(keyValueSize(event.kv));
 }
 
 function previousSize(prevKv: KeyValue | undefined): number {
   return prevKv === undefined ? 0 : fieldSize(keyValueSize(prevKv));
 }
 
-function typeOf({ kind }: Event): number {
+function wireEventType({ kind }: Event): number {
   return kind === "delete" ? mvccpb.Event.EventType.DELETE : mvccpb.Event.EventType.PUT;
 }
 
-function watchEvent(message: quorate.internal.v1.FeedEvent.$Properties): WatchEvent {
+function watchEventFromWire(message: quorate.internal.v1.FeedEvent.$Properties): WatchEvent {
   const { event, headBytes } = message;
   if (event == null || headBytes == null || headBytes > event.length)
     throw new DecodeError("FeedEvent", "its event is missing or incomplete");

@@ -4,17 +4,17 @@ import type { SourceId } from "@quorate/watch";
 
 const wire = quorate.internal.v1;
 
-/** A candidate: a fan-out that publishes event subjects, or is ready to. */
+/** The request of a candidate to the leader. A candidate is a fan-out that publishes the event subjects, or is ready to. */
 export interface PublisherElectionRequest {
   readonly source: SourceId;
-  /** The newest published revision that it knows; 0 if it knows none. */
+  /** The newest published revision that the candidate knows, or 0 if it knows none. */
   readonly published: Revision;
-  /** True if it is publishing now, because an earlier leader chose it. */
+  /** True if the candidate is the publisher now, because an earlier leader chose it. */
   readonly holds: boolean;
 }
 
 export interface PublisherElectionAnswer {
-  /** The fan-out that must publish. `undefined`: the asked node isn't the leader and can't tell. */
+  /** The fan-out that must publish. `undefined` if the responding node isn't the leader, and so doesn't know. */
   readonly holder: SourceId | undefined;
   /** The newest published revision that any publisher has reported; 0 if there is none. */
   readonly published: Revision;

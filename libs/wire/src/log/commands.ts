@@ -28,19 +28,19 @@ export interface RawCommand {
   readonly caller?: Caller | undefined;
 }
 
-interface CommandRow<Kind> {
-  /** Its field in the message `RawCommand`, by name and number. */
+interface CommandCodec<Kind> {
+  /** The name and the number of the command's field in the message `RawCommand`. */
   readonly name: Exclude<
     keyof quorate.internal.v1.RawCommand.$Properties,
     "caller" | "request" | "$unknowns"
   >;
   readonly field: number;
   readonly decode: (bytes: Uint8Array) => Extract<Command, { kind: Kind }>["request"];
-  /** The cluster version that it needs, if that is above 12. */
+  /** The cluster version that the command needs, if that is above 12. */
   readonly since?: number;
 }
 
-const COMMANDS: { readonly [Kind in RawCommand["kind"]]: CommandRow<Kind> } = {
+const COMMANDS: { readonly [Kind in RawCommand["kind"]]: CommandCodec<Kind> } = {
   put: { name: "put", field: 1, decode: decodePutRequest },
   "delete-range": { name: "deleteRange", field: 2, decode: decodeDeleteRangeRequest },
   txn: { name: "txn", field: 3, decode: decodeTxnRequest },
@@ -63,7 +63,7 @@ export interface RawRead {
   readonly caller?: Caller | undefined;
 }
 
-/** Only entries lie here, so that those in Raft's cache keep no other data in memory. */
+/** The arena for the payloads of entries. Nothing else is allocated here, so that the entries in Raft's cache keep no other data in memory. */
 const entryMemory = new ByteArena();
 
 /**
@@ -86,17 +86,17 @@ export function encodeCommandBatch(
     size += delimitedSize(commandSize(bytes, encoded));
   }
   const payload = entryMemory.take(within === undefined ? size : within.others.length + delimitedSize(size));
-  let at = 0;
+  let offset = 0;
   if (within !== undefined) {
     payload.set(within.others);
-    at = writeHead(payload, within.others.length, within.field, size);
+    offset = writeHead(payload, within.others.length, within.field, size);
   }
   for (let position = 0; position < commands.length; position += 1) {
     const { kind, bytes } = commands[position]!;
     const caller = callers[position]!;
-    at = writeHead(payload, at, COMMANDS_FIELD, commandSize(bytes, caller));
-    at = writeField(payload, at, COMMANDS[kind].field, bytes);
-    if (caller !== EMPTY_BYTES) at = writeField(payload, at, CALLER_FIELD, caller);
+    offset = writeHead(payload, offset, COMMANDS_FIELD, commandSize(bytes, caller));
+    offset = writeField(payload, offset, COMMANDS[kind].field, bytes);
+    if (caller !== EMPTY_BYTES) offset = writeField(payload, offset, CALLER_FIELD, caller);
   }
   return payload;
 }
@@ -137,11 +137,11 @@ export function decodeCommand(raw: RawCommand): Command {
 
 /** @throws {DecodeError} */
 export function decodeRead(raw: RawRead): ReadCommand {
-  const read = readOf(raw);
+  const read = decodeReadRequest(raw);
   return raw.caller === undefined ? read : { ...read, caller: raw.caller };
 }
 
-function readOf(raw: RawRead): ReadCommand {
+function decodeReadRequest(raw: RawRead): ReadCommand {
   switch (raw.kind) {
     case "range":
       return { kind: "range", request: decodeRangeRequest(raw.bytes) };
@@ -176,10 +176,10 @@ function readOf(raw: RawRead): ReadCommand {
 export function isApplicable(
   payload: Uint8Array,
   clusterVersion: number,
-  since: Partial<Record<RawCommand["kind"], number>> = KINDS_SINCE,
+  since: Partial<Record<RawCommand["kind"], number>> = MIN_VERSION_BY_KIND,
 ): boolean {
-  for (let at = 0; at < payload.length;) {
-    const command = readHead(payload, at, payload.length);
+  for (let offset = 0; offset < payload.length;) {
+    const command = readHead(payload, offset, payload.length);
     if (command?.field !== COMMANDS_FIELD) return false;
     const request = readHead(payload, command.start, command.end);
     if (request === undefined) return false;
@@ -189,12 +189,12 @@ export function isApplicable(
       const caller = readHead(payload, request.end, command.end);
       if (caller?.field !== CALLER_FIELD || caller.end !== command.end) return false;
     }
-    at = command.end;
+    offset = command.end;
   }
   return true;
 }
 
-const KINDS_SINCE = Object.fromEntries(KINDS.map((kind) => [kind, COMMANDS[kind].since ?? 0]));
+const MIN_VERSION_BY_KIND = Object.fromEntries(KINDS.map((kind) => [kind, COMMANDS[kind].since ?? 0]));
 
 /** The field number of RawCommandBatch.commands. */
 const COMMANDS_FIELD = 1;
@@ -209,7 +209,7 @@ const LENGTH_DELIMITED = 2;
 /** The size of a length-delimited field with a number below 16: tag, length and content. */
 function delimitedSize(contentLength: number): number {
   let size = 2 + contentLength;
-  for (let rest = contentLength >>> 7; rest > 0; rest >>>= 7) size += 1;
+  for (let remaining = contentLength >>> 7; remaining > 0; remaining >>>= 7) size += 1;
   return size;
 }
 
@@ -219,19 +219,19 @@ function commandSize(request: Uint8Array, caller: Uint8Array): number {
 
 /** Returns the position after the field. */
 function writeField(target: Uint8Array, start: number, field: number, content: Uint8Array): number {
-  const at = writeHead(target, start, field, content.length);
-  target.set(content, at);
-  return at + content.length;
+  const offset = writeHead(target, start, field, content.length);
+  target.set(content, offset);
+  return offset + content.length;
 }
 
 /** Writes tag and length. Returns the position of the content. */
 function writeHead(target: Uint8Array, start: number, field: number, contentLength: number): number {
-  let at = start;
-  target[at++] = (field << 3) | LENGTH_DELIMITED;
-  let rest = contentLength;
-  for (; rest > 127; rest >>>= 7) target[at++] = (rest & 127) | 128;
-  target[at++] = rest;
-  return at;
+  let offset = start;
+  target[offset++] = (field << 3) | LENGTH_DELIMITED;
+  let remaining = contentLength;
+  for (; remaining > 127; remaining >>>= 7) target[offset++] = (remaining & 127) | 128;
+  target[offset++] = remaining;
+  return offset;
 }
 
 /**
@@ -245,14 +245,14 @@ function readHead(
 ): { readonly field: number; readonly start: number; readonly end: number } | undefined {
   const tag = source[start] ?? 0;
   let length = 0;
-  let at = start + 1;
+  let offset = start + 1;
   for (let shift = 1; ; shift *= 128) {
-    if (at >= limit || shift > 2 ** 28) return undefined;
-    const byte = source[at++]!;
+    if (offset >= limit || shift > 2 ** 28) return undefined;
+    const byte = source[offset++]!;
     length += (byte & 127) * shift;
     if (byte < 128) break;
   }
-  const end = at + length;
+  const end = offset + length;
   if ((tag & 7) !== LENGTH_DELIMITED || end > limit) return undefined;
-  return { field: tag >>> 3, start: at, end };
+  return { field: tag >>> 3, start: offset, end };
 }

@@ -30,56 +30,56 @@ export interface IntegrityNote {
   readonly applyReport?: ApplyReport;
 }
 
-type Wire = Pick<
+type WireIntegrityFields = Pick<
   quorate.raft.v1.PeerEnvelope.$Properties,
   "effects" | "effectsWanted" | "receiverDamaged" | "senderDamaged" | "applyReport"
 >;
 
-export function encodeIntegrityNote(note: IntegrityNote): Wire {
-  const { effects, effectsWanted, receiverDamaged, senderDamaged, applyReport } = note;
+export function encodeIntegrityNote(message: IntegrityNote): WireIntegrityFields {
+  const { effects, effectsWanted, receiverDamaged, senderDamaged, applyReport } = message;
   return {
     effects: effects ?? null,
     effectsWanted: effectsWanted ?? 0,
     receiverDamaged: receiverDamaged ?? null,
     senderDamaged: senderDamaged ?? null,
-    applyReport: applyReport === undefined ? null : wireApplyReport(applyReport),
+    applyReport: applyReport === undefined ? null : applyReportToWire(applyReport),
   };
 }
 
-/** @returns `undefined` if the envelope has no such note. */
-export function decodeIntegrityNote(wire: Wire): IntegrityNote | undefined {
+/** Reads the integrity message from a Raft envelope. Returns `undefined` if it has none. */
+export function decodeIntegrityNote(wire: WireIntegrityFields): IntegrityNote | undefined {
   const { effects, receiverDamaged, senderDamaged, applyReport } = wire;
   const effectsWanted = counterOf(wire.effectsWanted, "index");
   if (!effects && effectsWanted === 0 && !receiverDamaged && !senderDamaged && !applyReport) return undefined;
   return {
     ...(effects ? { effects: { index: counterOf(effects.index, "index"), hash: effects.hash ?? 0 } } : {}),
     ...(effectsWanted > 0 ? { effectsWanted } : {}),
-    ...(receiverDamaged ? { receiverDamaged: damageOf(receiverDamaged) } : {}),
-    ...(senderDamaged ? { senderDamaged: damageOf(senderDamaged) } : {}),
-    ...(applyReport ? { applyReport: applyReportOf(applyReport) } : {}),
+    ...(receiverDamaged ? { receiverDamaged: corruptionFromWire(receiverDamaged) } : {}),
+    ...(senderDamaged ? { senderDamaged: corruptionFromWire(senderDamaged) } : {}),
+    ...(applyReport ? { applyReport: applyReportFromWire(applyReport) } : {}),
   };
 }
 
-function damageOf({ incarnation, why }: quorate.raft.v1.Damage.$Properties): Damage {
+function corruptionFromWire({ incarnation, why }: quorate.raft.v1.Damage.$Properties): Damage {
   return { incarnation: incarnation ?? 0, why: why ?? "" };
 }
 
 type WireReport = quorate.raft.v1.ApplyReport.$Properties;
 
 export function encodeApplyReport(report: ApplyReport): Uint8Array {
-  return quorate.raft.v1.ApplyReport.encode(wireApplyReport(report)).finish();
+  return quorate.raft.v1.ApplyReport.encode(applyReportToWire(report)).finish();
 }
 
 /** @throws {DecodeError} */
 export function decodeApplyReport(bytes: Uint8Array): ApplyReport {
-  return applyReportOf(decodeMessage("ApplyReport", quorate.raft.v1.ApplyReport, bytes));
+  return applyReportFromWire(decodeMessage("ApplyReport", quorate.raft.v1.ApplyReport, bytes));
 }
 
-function wireApplyReport({ memberId, failing, ...rest }: ApplyReport): WireReport {
-  return { ...rest, memberId: wireId(memberId), failing: [...failing] };
+function applyReportToWire({ memberId, failing, ...otherFields }: ApplyReport): WireReport {
+  return { ...otherFields, memberId: wireId(memberId), failing: [...failing] };
 }
 
-function applyReportOf(report: WireReport): ApplyReport {
+function applyReportFromWire(report: WireReport): ApplyReport {
   return {
     index: counterOf(report.index, "index"),
     memberId: unsignedId(report.memberId ?? 0),

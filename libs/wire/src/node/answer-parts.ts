@@ -11,12 +11,12 @@ export interface AnswerPartRequest {
   readonly index: number;
   /** The parts before this one have arrived, so the member can drop them. {@link ALL_PARTS}: drop the whole response. */
   readonly neededFrom: number;
-  /** Asks only for the size of the response. */
+  /** If true, only the size of the response is requested. */
   readonly isSizeOnly?: boolean;
 }
 
 export interface AnswerPart {
-  /** The size of all parts together. 0: the member doesn't have this response any more. */
+  /** The size of all parts together, or 0 if the member doesn't have this response any more. */
   readonly totalBytes: number;
   /** All parts have the same size, except the last one. */
   readonly content: Uint8Array;

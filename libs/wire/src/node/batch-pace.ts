@@ -1,16 +1,16 @@
 type Headers = Readonly<Record<string, string>>;
 
-/** On a proposal while more requests wait in its gateway: whose they are. */
+/** The header of a proposal while more requests wait in its gateway. It names the client whose requests they are. */
 const BACKLOG_HEADER = "Quorate-Backlog";
-/** On the leader's response while it wants smaller batches: their highest cost. */
+/** The header of the leader's response while it wants smaller batches. It has the highest cost that a batch may have. */
 const BATCH_COST_HEADER = "Quorate-Batch-Cost";
 const CLIENT_CHARACTERS_MAX = 128;
 
 export function backlogHeaders(client: string): Headers {
-  const plain = client
+  const escaped = client
     .slice(0, CLIENT_CHARACTERS_MAX)
-    .replace(/[^!-~]/g, (other) => `%${other.charCodeAt(0)}`);
-  return { [BACKLOG_HEADER]: plain };
+    .replace(/[^!-~]/g, (character) => `%${character.charCodeAt(0)}`);
+  return { [BACKLOG_HEADER]: escaped };
 }
 
 export function backlogOf(headers: Headers | undefined): string | undefined {

@@ -11,9 +11,9 @@ export interface Failure {
   readonly code:
     Exclude<StateError["code"], "voided"> | RangeTooLargeError["code"] | LeaderRefusal | "internal";
   readonly detail: string;
-  /** Only with "internal": no member could apply the request, so it changed nothing. */
+  /** Set only with the code "internal", if no member could apply the request, so that it changed nothing. */
   readonly isVoided?: true;
-  /** Only with "quota-exceeded". A member of 0.4.0 doesn't send it. */
+  /** The details for the code "quota-exceeded". A member of 0.4.0 doesn't send them. */
   readonly quota?: QuotaRefusal;
 }
 

@@ -19,7 +19,7 @@ export interface LeaderNotice extends Surroundings {
   readonly isFullOfLeases?: boolean;
   /** See `leaderLostAfterMs`. */
   readonly leaderLostAfterMs: number;
-  /** The sender's cluster. */
+  /** The lineage of the sender's cluster. */
   readonly lineage?: Lineage | undefined;
 }
 
@@ -33,60 +33,60 @@ export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
     room: room ?? null,
     isFullOfLeases: notice.isFullOfLeases || null,
     leaderLostAfterMs: notice.leaderLostAfterMs,
-    lineage: lineage === undefined ? [] : [lineage, ...lineage.ancestors].map(wireIdentity),
+    lineage: lineage === undefined ? [] : [lineage, ...lineage.ancestors].map(identityToWire),
     vacated: notice.vacated?.map(({ memberId, url }) => ({ memberId: wireId(memberId), url })) ?? [],
     rival: rival === undefined ? null : { ...rival, isUnrelated: rival.isUnrelated === true },
-    claim: sideReport === undefined ? null : wireSideReport(sideReport),
+    claim: sideReport === undefined ? null : sideReportToWire(sideReport),
     isUnused: notice.isUnused || null,
     outlived:
       lineage?.outlived?.map(({ clusterId, orderedAt }) =>
-        wireIdentity({ clusterId, replacedAt: orderedAt }),
+        identityToWire({ clusterId, replacedAt: orderedAt }),
       ) ?? [],
     restoredIndex: lineage?.restoredIndex ?? null,
-    origin: lineage?.origin === undefined ? null : wireOrigin(lineage.origin),
+    origin: lineage?.origin === undefined ? null : originToWire(lineage.origin),
   }).finish();
 }
 
 /** @throws {DecodeError} */
 export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
   const message = decodeMessage("LeaderNotice", wire.LeaderNotice, bytes);
-  const sideReport = message.claim && sideReportOf(message.claim);
+  const sideReport = message.claim && sideReportFromWire(message.claim);
   return {
     sender: unsignedId(message.sender) as MemberId,
     term: termOf(message.term),
     leader: knownMember(message.leader),
     member: message.member ? memberOf(message.member) : undefined,
-    ...(message.room && { room: roomOf(message.room) }),
+    ...(message.room && { room: storeCapacityFromWire(message.room) }),
     ...(message.isFullOfLeases && { isFullOfLeases: true }),
     leaderLostAfterMs: message.leaderLostAfterMs,
-    ...(message.lineage.length > 0 && { lineage: lineageIn(message) }),
+    ...(message.lineage.length > 0 && { lineage: lineageFromWire(message) }),
     ...(message.vacated.length > 0 && {
       vacated: message.vacated.map(({ memberId, url }) => ({
         memberId: unsignedId(memberId ?? 0),
         url: url ?? "",
       })),
     }),
-    ...(message.rival && { rival: rivalOf(message.rival) }),
+    ...(message.rival && { rival: rivalFromWire(message.rival) }),
     ...(sideReport && { sideReport }),
     ...(message.isUnused && { isUnused: true }),
   };
 }
 
-function lineageIn({ lineage, outlived, restoredIndex, origin }: quorate.internal.v1.LeaderNotice): Lineage {
-  const [own, ...ancestors] = lineage.map(identityOf);
+function lineageFromWire({ lineage, outlived, restoredIndex, origin }: quorate.internal.v1.LeaderNotice): Lineage {
+  const [current, ...ancestors] = lineage.map(identityFromWire);
   const successors = outlived
-    .map(identityOf)
+    .map(identityFromWire)
     .map(({ clusterId, replacedAt = 0 }) => ({ clusterId, orderedAt: replacedAt }));
   return {
-    ...own!,
+    ...current!,
     ancestors,
     ...(successors.length > 0 && { outlived: successors }),
     ...(restoredIndex != null && { restoredIndex: counterOf(restoredIndex, "restored_index") }),
-    ...(origin && { origin: originOf(origin) }),
+    ...(origin && { origin: originFromWire(origin) }),
   };
 }
 
-function wireOrigin({
+function originToWire({
   clusterId,
   mark = 0,
   rollbacks,
@@ -102,7 +102,7 @@ function wireOrigin({
   };
 }
 
-function originOf({
+function originFromWire({
   clusterId,
   mark,
   index,
@@ -120,7 +120,7 @@ function originOf({
   };
 }
 
-function wireSideReport({
+function sideReportToWire({
   state,
   from,
   about,
@@ -129,8 +129,8 @@ function wireSideReport({
   return { kind: SIDE_STATE_NAMES[state], from: wireId(from), about: wireId(about), orderedAt };
 }
 
-/** @returns `undefined` for a state of a newer build. */
-function sideReportOf({
+/** Converts a side report. Returns `undefined` for a state that only a newer release knows. */
+function sideReportFromWire({
   kind,
   from,
   about,
@@ -141,7 +141,7 @@ function sideReportOf({
   return state && { state, ...ids, orderedAt: counterOf(orderedAt ?? 0, "ordered_at") };
 }
 
-function wireIdentity({
+function identityToWire({
   clusterId,
   mark = 0,
   fork,
@@ -150,7 +150,7 @@ function wireIdentity({
   isInPlace,
   nextRevision,
 }: Ancestor): quorate.internal.v1.ClusterIdentity.$Properties {
-  const end = fork && {
+  const forkFields = fork && {
     forkTerm: fork.term,
     forkIndex: fork.index,
     forkRevision: fork.revision,
@@ -158,7 +158,7 @@ function wireIdentity({
   return {
     clusterId: wireId(clusterId),
     mark,
-    ...end,
+    ...forkFields,
     replacedAt: replacedAt ?? null,
     isFailover: isFailover ?? null,
     isInPlace: isInPlace ?? null,
@@ -166,7 +166,7 @@ function wireIdentity({
   };
 }
 
-function identityOf(clusterIdentity: quorate.internal.v1.ClusterIdentity.$Properties): Ancestor {
+function identityFromWire(clusterIdentity: quorate.internal.v1.ClusterIdentity.$Properties): Ancestor {
   const { clusterId, mark, forkTerm, forkIndex, forkRevision } = clusterIdentity;
   const replacedAt = counterOf(clusterIdentity.replacedAt ?? 0, "replaced_at");
   const nextRevision = counterOf(clusterIdentity.nextRevision ?? 0, "next_revision");
@@ -186,7 +186,7 @@ function identityOf(clusterIdentity: quorate.internal.v1.ClusterIdentity.$Proper
   };
 }
 
-function rivalOf({
+function rivalFromWire({
   url,
   isSuccessor,
   isUnrelated,
@@ -194,7 +194,7 @@ function rivalOf({
   return { url: url ?? "", isSuccessor: isSuccessor === true, isUnrelated: isUnrelated === true };
 }
 
-function roomOf(room: quorate.internal.v1.Room.$Properties): Room {
+function storeCapacityFromWire(room: quorate.internal.v1.Room.$Properties): Room {
   return {
     revision: counterOf(room.revision ?? 0, "revision"),
     quotaBytes: counterOf(room.quotaBytes ?? 0, "quota_bytes"),

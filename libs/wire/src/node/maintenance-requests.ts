@@ -17,7 +17,7 @@ export type MaintenanceQuery =
   | { readonly kind: "usage"; readonly prefix: Uint8Array; readonly from: Uint8Array }
   /** Returns the numbers of jobs in the work queues. */
   | { readonly kind: "queues" }
-  /** Answered after the member has deleted the data that a compaction at `revision` made unreachable. */
+  /** Waits until the member has deleted the data that a compaction at `revision` made unreachable. */
   | { readonly kind: "compacted"; readonly revision: Revision };
 
 /** Like {@link MaintenanceQuery}, with the clients' requests still encoded. */
@@ -54,10 +54,14 @@ export function encodeMaintenanceRequest(query: RawMaintenanceQuery, timeoutMs: 
 /** @throws {DecodeError} */
 export function decodeMaintenanceRequest(bytes: Uint8Array): MaintenanceRequest {
   const message = decodeMessage("MaintenanceRequest", wire.MaintenanceRequest, bytes);
-  return { query: queryOf(message), timeoutMs: message.timeoutMs };
+  return { query: queryFromWire(message), timeoutMs: message.timeoutMs };
 }
 
-/** @param json A query of the timeline. */
+/**
+ * Encodes a request for the member's timeline of events.
+ *
+ * @param json The query, as JSON.
+ */
 export function encodeTimelineRequest(json: string): Uint8Array {
   return wire.MaintenanceRequest.encode({ timeline: json }).finish();
 }
@@ -67,13 +71,17 @@ export function decodeTimelineRequest(bytes: Uint8Array): string | undefined {
   return decodeMessage("MaintenanceRequest", wire.MaintenanceRequest, bytes).timeline ?? undefined;
 }
 
-/** Returns copies, because the response takes many turns. @throws {DecodeError} */
+/**
+ * Decodes a UsageRequest. The fields are copies, because computing the response takes many turns of the event loop.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeUsageRequest(bytes: Uint8Array): { prefix: Uint8Array; from: Uint8Array } {
   const { prefix, from } = decodeMessage("UsageRequest", quorate.api.v1.UsageRequest, bytes);
   return { prefix: new Uint8Array(prefix), from: new Uint8Array(from) };
 }
 
-function queryOf(message: quorate.internal.v1.MaintenanceRequest.$Properties): MaintenanceQuery {
+function queryFromWire(message: quorate.internal.v1.MaintenanceRequest.$Properties): MaintenanceQuery {
   if (message.hashKv) return { kind: "hash-kv", revision: decodeHashKvRequest(message.hashKv) };
   if (message.hash) return { kind: "hash" };
   if (message.usage) return { kind: "usage", ...decodeUsageRequest(message.usage) };

@@ -26,7 +26,7 @@ export interface MembershipChangeRequest {
     /** An empty address removes the witness. */
     | { readonly kind: "witness"; readonly address: string }
     | SiteOrder;
-  /** True: change the membership even if too few members of the result would answer. */
+  /** If true, the membership is changed even if too few members would be reachable afterwards. */
   readonly skipHealthCheck: boolean;
 }
 
@@ -36,23 +36,23 @@ export interface MembershipChangeRequest {
  */
 export function encodeMembershipEntry(request: MembershipRequest): Uint8Array {
   if (request.change.kind === "leave-joint") return EMPTY_BYTES;
-  return wire.MembershipEntry.encode(wireEntry(request)).finish();
+  return wire.MembershipEntry.encode(entryToWire(request)).finish();
 }
 
 /** @throws {DecodeError} */
 export function decodeMembershipEntry(payload: Uint8Array): MembershipRequest {
   if (payload.length === 0) return { changeId: 0n, change: { kind: "leave-joint" } };
-  return entryOf(decodeMessage("MembershipEntry", wire.MembershipEntry, payload));
+  return entryFromWire(decodeMessage("MembershipEntry", wire.MembershipEntry, payload));
 }
 
-export function encodeMembershipOrder({ order, skipHealthCheck }: MembershipChangeRequest): Uint8Array {
-  if (order.kind === "site") return wire.MembershipRequest.encode({ site: order, skipHealthCheck }).finish();
-  if (order.kind === "witness")
-    return wire.MembershipRequest.encode({ witness: order.address, skipHealthCheck }).finish();
+export function encodeMembershipOrder({ order: operation, skipHealthCheck }: MembershipChangeRequest): Uint8Array {
+  if (operation.kind === "site") return wire.MembershipRequest.encode({ site: operation, skipHealthCheck }).finish();
+  if (operation.kind === "witness")
+    return wire.MembershipRequest.encode({ witness: operation.address, skipHealthCheck }).finish();
   return wire.MembershipRequest.encode(
-    order.kind === "change"
-      ? { change: wireEntry(order.request), skipHealthCheck }
-      : { moveLeader: wireId(order.to), skipHealthCheck },
+    operation.kind === "change"
+      ? { change: entryToWire(operation.request), skipHealthCheck }
+      : { moveLeader: wireId(operation.to), skipHealthCheck },
   ).finish();
 }
 
@@ -63,7 +63,7 @@ export function decodeMembershipOrder(bytes: Uint8Array): MembershipChangeReques
     wire.MembershipRequest,
     bytes,
   );
-  if (change) return { order: { kind: "change", request: entryOf(change) }, skipHealthCheck };
+  if (change) return { order: { kind: "change", request: entryFromWire(change) }, skipHealthCheck };
   if (moveLeader != null)
     return { order: { kind: "move-leader", to: memberId(moveLeader) }, skipHealthCheck };
   if (witness != null) return { order: { kind: "witness", address: witness }, skipHealthCheck };
@@ -111,32 +111,32 @@ export function decodeMembershipResult(bytes: Uint8Array): MembershipResult {
   };
 }
 
-function wireEntry({ changeId, change }: MembershipRequest): WireEntry {
-  return { changeId: wireId(changeId), ...wireChange(change) };
+function entryToWire({ changeId, change }: MembershipRequest): WireEntry {
+  return { changeId: wireId(changeId), ...changeToWire(change) };
 }
 
-function wireChange(change: MembershipChange): Omit<WireEntry, "changeId"> {
+function changeToWire(change: MembershipChange): Omit<WireEntry, "changeId"> {
   switch (change.kind) {
     case "found": {
-      const members = change.members.map((member) => wireClusterMember(member, "voter"));
+      const members = change.members.map((member) => clusterMemberToWire(member, "voter"));
       return { found: { clusterId: wireId(change.clusterId), members } };
     }
     case "add":
       return {
-        add: { member: wireClusterMember(change.member, change.role), learnersMax: change.learnersMax },
+        add: { member: clusterMemberToWire(change.member, change.role), learnersMax: change.learnersMax },
       };
     case "promote":
       return { promote: wireId(change.id) };
     case "remove":
       return { remove: wireId(change.id) };
     case "replace":
-      return { replace: { id: wireId(change.id), by: wireClusterMember(change.by, "voter") } };
+      return { replace: { id: wireId(change.id), by: clusterMemberToWire(change.by, "voter") } };
     case "admit": {
       const { member, former = 0n, at } = change;
       const { standing, replaces = 0n } = member;
       return {
         admit: {
-          member: wireClusterMember(member, "learner"),
+          member: clusterMemberToWire(member, "learner"),
           joining: standing === "joining",
           spare: standing === "spare",
           standby: isStandby({ standing }) || null,
@@ -173,7 +173,7 @@ function wireChange(change: MembershipChange): Omit<WireEntry, "changeId"> {
       return {
         refound: {
           clusterId: wireId(change.clusterId),
-          member: wireClusterMember(change.member, "voter"),
+          member: clusterMemberToWire(change.member, "voter"),
           jumps: change.jumps ?? null,
         },
       };
@@ -184,7 +184,7 @@ function wireChange(change: MembershipChange): Omit<WireEntry, "changeId"> {
       return {
         recover: {
           clusterId: wireId(clusterId),
-          member: wireClusterMember(member, "voter"),
+          member: clusterMemberToWire(member, "voter"),
           revision,
           sites: [...sites],
         },
@@ -197,19 +197,19 @@ function wireChange(change: MembershipChange): Omit<WireEntry, "changeId"> {
   }
 }
 
-function entryOf(entry: WireEntry): MembershipRequest {
-  return { changeId: unsignedId(entry.changeId ?? 0), change: changeOf(entry) };
+function entryFromWire(entry: WireEntry): MembershipRequest {
+  return { changeId: unsignedId(entry.changeId ?? 0), change: changeFromWire(entry) };
 }
 
-function changeOf(entry: WireEntry): MembershipChange {
+function changeFromWire(entry: WireEntry): MembershipChange {
   const { found, add, replace, update, publish, refound, admit, displace, leave, switchVoters, failOver } =
     entry;
   if (found) {
-    const members = (found.members ?? []).map((member) => clusterMemberOf(member));
+    const members = (found.members ?? []).map((member) => clusterMemberFromWire(member));
     return { kind: "found", clusterId: unsignedId(found.clusterId ?? 0), members };
   }
   if (add) {
-    const member = clusterMemberOf(add.member);
+    const member = clusterMemberFromWire(add.member);
     return {
       kind: "add",
       member,
@@ -219,8 +219,8 @@ function changeOf(entry: WireEntry): MembershipChange {
   }
   if (entry.promote != null) return { kind: "promote", id: memberId(entry.promote) };
   if (entry.remove != null) return { kind: "remove", id: memberId(entry.remove) };
-  if (replace) return { kind: "replace", id: memberId(replace.id), by: clusterMemberOf(replace.by) };
-  if (admit) return admissionOf(admit);
+  if (replace) return { kind: "replace", id: memberId(replace.id), by: clusterMemberFromWire(replace.by) };
+  if (admit) return admissionFromWire(admit);
   if (displace)
     return {
       kind: "displace",
@@ -256,7 +256,7 @@ function changeOf(entry: WireEntry): MembershipChange {
     return {
       kind: "refound",
       clusterId,
-      member: clusterMemberOf(refound.member),
+      member: clusterMemberFromWire(refound.member),
       ...(refound.jumps === true && { jumps: true }),
     };
   }
@@ -266,7 +266,7 @@ function changeOf(entry: WireEntry): MembershipChange {
     return {
       kind: "recover",
       clusterId: unsignedId(clusterId ?? 0),
-      member: clusterMemberOf(member),
+      member: clusterMemberFromWire(member),
       revision: counterOf(revision, "revision"),
       sites: sites ?? [],
     };
@@ -275,26 +275,26 @@ function changeOf(entry: WireEntry): MembershipChange {
   throw new DecodeError("MembershipEntry", "its change is not known", { unknownKind: true });
 }
 
-function admissionOf(admit: quorate.internal.v1.AdmitMember.$Properties): MembershipChange {
+function admissionFromWire(admit: quorate.internal.v1.AdmitMember.$Properties): MembershipChange {
   const replaces = knownMember(admit.replaces ?? 0);
   const former = knownMember(admit.former ?? 0);
   const standing = (["joining", "spare", "standby"] as const).find((name) => admit[name]);
   const member: ClusterMember = {
-    ...clusterMemberOf(admit.member),
+    ...clusterMemberFromWire(admit.member),
     ...(standing && { standing }),
     ...(replaces !== undefined && { replaces }),
   };
   return { kind: "admit", member, ...(former !== undefined && { former }), at: counterOf(admit.at, "at") };
 }
 
-function wireClusterMember(
+function clusterMemberToWire(
   member: ClusterMember,
   role: MemberRole,
 ): quorate.internal.v1.NodeMember.$Properties {
   return wireMember({ ...member, role });
 }
 
-function clusterMemberOf(
+function clusterMemberFromWire(
   member: quorate.internal.v1.NodeMember.$Properties | null | undefined,
 ): ClusterMember {
   const { id, name, peerUrls, clientUrls } = memberOf(member ?? {});

@@ -1,7 +1,4 @@
-/**
- * What a process may ask a raft-node beside its status. Each question has its own response here. In the protocol they are fields of the
- * request for a status and of its response, where members of 0.4.0 expect them.
- */
+/** The queries that a process may send to a raft-node, besides that for its status. Each query has its own response type here. In the protocol they are fields of the status request and of its response, where members of 0.4.0 expect them. */
 import { ParcelKind } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import type { Revision } from "@quorate/mvcc";
@@ -12,7 +9,7 @@ const wire = quorate.internal.v1;
 
 export type NodeQuestion =
   | { readonly kind: "status" }
-  /** The response is a {@link StatusWithNotes}. */
+  /** Requests the status reports that the member keeps. The response is a {@link StatusWithReports}. */
   | { readonly kind: "notes" }
   /** The response is a {@link StatusWithMetrics}. */
   | { readonly kind: "metrics" }
@@ -22,7 +19,7 @@ export type NodeQuestion =
   | { readonly kind: "backups"; readonly query: string }
   /** The response is an {@link ExpiredLeaseList} of the leases that expired after this log entry. */
   | { readonly kind: "expired-leases"; readonly after: number }
-  /** The member keeps the note, and answers with its status. */
+  /** Delivers a status report. The member keeps it, and responds with its own status. */
   | { readonly kind: "leave-note"; readonly note: Note };
 
 export interface StatusWithNotes extends NodeStatus {
@@ -30,21 +27,21 @@ export interface StatusWithNotes extends NodeStatus {
 }
 
 export interface StatusWithMetrics extends StatusWithNotes {
-  /** In Prometheus's text format. */
+  /** The member's metrics, in Prometheus's text format. */
   readonly metrics: string;
 }
 
 export interface StatusWithTimeline extends NodeStatus {
-  /** JSON. `undefined`: the member keeps no timeline. */
+  /** The result of the query as JSON, or `undefined` if the member keeps no timeline. */
   readonly timeline: string | undefined;
 }
 
 export interface StatusWithBackups extends NodeStatus {
-  /** JSON. `undefined`: the member doesn't tell what it remembers. */
+  /** What the member remembers of backups, as JSON. It is `undefined` if the member doesn't report that. */
   readonly backups: string | undefined;
 }
 
-/** What a process tells about itself; see `Note` in node.proto. */
+/** A status report: what a gateway, fan-out or backup agent reports about itself to a member. See `Note` in node.proto. */
 export interface Note {
   readonly sender: string;
   readonly kind: string;
@@ -56,7 +53,7 @@ export interface AgedNote extends Note {
 }
 
 export interface ExpiredLeaseList {
-  /** In the order of the log. */
+  /** The expired leases, in the order of the log. */
   readonly leases: readonly ExpiredLease[];
   /** Leases that expired up to this log entry may be missing. */
   readonly forgottenUpTo: number;
@@ -71,16 +68,16 @@ export interface ExpiredLease {
   readonly index: number;
 }
 
-/** A question that comes as a parcel and asks only for the status gets a parcel of {@link NODE_STATUSES} as its response. */
+/** The parcel kind of queries. A query that comes as a parcel and requests only the status gets a parcel of {@link NODE_STATUSES} as its response. */
 export const NODE_QUESTIONS = new ParcelKind<NodeQuestion>(encodeNodeQuestion);
 export const NODE_STATUSES = new ParcelKind<NodeStatus>(encodeNodeStatus);
 
-export function encodeNodeQuestion(question: NodeQuestion): Uint8Array {
-  return wire.NodeStatusRequest.encode(wireQuestion(question)).finish();
+export function encodeNodeQuestion(query: NodeQuestion): Uint8Array {
+  return wire.NodeStatusRequest.encode(queryToWire(query)).finish();
 }
 
-function wireQuestion(question: NodeQuestion): quorate.internal.v1.NodeStatusRequest.$Properties {
-  switch (question.kind) {
+function queryToWire(query: NodeQuestion): quorate.internal.v1.NodeStatusRequest.$Properties {
+  switch (query.kind) {
     case "status":
       return {};
     case "notes":
@@ -88,13 +85,13 @@ function wireQuestion(question: NodeQuestion): quorate.internal.v1.NodeStatusReq
     case "metrics":
       return { metrics: true, notes: true };
     case "timeline":
-      return { timeline: question.query };
+      return { timeline: query.query };
     case "backups":
-      return { backups: question.query };
+      return { backups: query.query };
     case "expired-leases":
-      return { expiredAfter: question.after };
+      return { expiredAfter: query.after };
     case "leave-note":
-      return { note: question.note };
+      return { note: query.note };
   }
 }
 
@@ -105,7 +102,7 @@ export function decodeNodeQuestion(bytes: Uint8Array): NodeQuestion {
     wire.NodeStatusRequest,
     bytes,
   );
-  if (note) return { kind: "leave-note", note: noteOf(note) };
+  if (note) return { kind: "leave-note", note: statusReportFromWire(note) };
   if (timeline !== "") return { kind: "timeline", query: timeline };
   if (backups !== "") return { kind: "backups", query: backups };
   if (expiredAfter != null) return { kind: "expired-leases", after: saturatingNumber(expiredAfter) };
@@ -113,7 +110,7 @@ export function decodeNodeQuestion(bytes: Uint8Array): NodeQuestion {
   return { kind: notes ? "notes" : "status" };
 }
 
-/** What a question adds to the status. */
+/** The fields that the response to a query adds to the status. */
 export interface QuestionAnswer {
   readonly notes?: readonly AgedNote[];
   readonly metrics?: string;
@@ -143,10 +140,10 @@ export function encodeQuestionAnswer(
   }).finish();
 }
 
-/** Also decodes a {@link StatusWithNotes}, whose metrics are empty. @throws {DecodeError} */
+/** Also decodes a {@link StatusWithReports}, whose metrics are empty. @throws {DecodeError} */
 export function decodeStatusWithMetrics(bytes: Uint8Array): StatusWithMetrics {
   const message = decodeMessage("NodeStatus", wire.NodeStatus, bytes);
-  return { ...statusOf(message), notes: message.notes.map(noteOf), metrics: message.metrics };
+  return { ...statusOf(message), notes: message.notes.map(statusReportFromWire), metrics: message.metrics };
 }
 
 /** @throws {DecodeError} */
@@ -164,14 +161,14 @@ export function decodeStatusWithBackups(bytes: Uint8Array): StatusWithBackups {
 /** @returns `undefined` if no lease has expired. @throws {DecodeError} */
 export function decodeExpiredLeases(bytes: Uint8Array): ExpiredLeaseList | undefined {
   const message = decodeMessage("NodeStatus", wire.NodeStatus, bytes);
-  return message.expiredLeases.length > 0 ? expiredLeasesOf(message) : undefined;
+  return message.expiredLeases.length > 0 ? expiredLeasesFromWire(message) : undefined;
 }
 
-function noteOf({ sender, kind, json, ageMs }: quorate.internal.v1.Note.$Properties): AgedNote {
+function statusReportFromWire({ sender, kind, json, ageMs }: quorate.internal.v1.Note.$Properties): AgedNote {
   return { sender: sender ?? "", kind: kind ?? "", json: json ?? "", ageMs: ageMs ?? 0 };
 }
 
-function expiredLeasesOf({
+function expiredLeasesFromWire({
   expiredLeases,
   expiredForgottenUpTo,
 }: quorate.internal.v1.NodeStatus): ExpiredLeaseList {

@@ -37,36 +37,33 @@ export interface ProposeRequest {
   readonly answerAs?: AnswerAs;
   /** True if the gateway has no memory for large responses now, and wants to fetch them later. */
   readonly leavesUnread?: boolean | undefined;
-  /** Set if some commands are sampled. */
+  /** The trace contexts, if some commands are sampled for tracing. */
   readonly traces?: readonly CommandTrace[] | undefined;
-  /** Set if some commands are from the client library. */
+  /** The write stamps, if some commands are from the client library. The leader keeps a client's writes in order by them. */
   readonly stamps?: readonly StampedCommands[] | undefined;
 }
 
-/**
- * The member to name in response headers, whichever member answers. So clients of a gateway always see the same
- * member, as with an etcd endpoint. `undefined`: the answering member.
- */
+/** The member to name in response headers, no matter which member responds. So clients of a gateway always see the same member, as with an etcd endpoint. `undefined` means the member that responds. */
 export type AnswerAs = MemberId | undefined;
 
 export interface ReadRequest {
   readonly reads: readonly RawRead[];
-  /** True: answer from the current applied state, without asking a quorum. */
+  /** If true, the member responds from its current applied state, without confirming it with a quorum. */
   readonly serializable: boolean;
-  /** A member whose state has a lower revision asks a quorum nevertheless. Default: 0. */
+  /** A member whose state has a lower revision confirms the read with a quorum anyway. Default: 0. */
   readonly minRevision?: number;
   readonly answerAs?: AnswerAs;
-  /** True if a large response is better than several slices. */
+  /** True if the gateway prefers one large response, which it fetches in parts, to several slices. */
   readonly takesLarge?: boolean;
-  /** "long": the reads take turns with other work, and one that needs steps is put off. "steps": it is such a read. Default: short. */
+  /** How long the reads may take. "long": they are interleaved with other work, and a read that needs several steps is postponed. "steps": the request is such a postponed read. Default: they are short. */
   readonly length?: "long" | "steps" | undefined;
-  /** The request has one slice, whose whole range is wanted as a large response. */
+  /** True if the request has one slice, whose whole range is wanted as a large response. */
   readonly inParts?: boolean;
   /** Asks for a part of an earlier response. The request then contains nothing else. */
   readonly part?: AnswerPartRequest;
 }
 
-/** Questions about leases. */
+/** A batch of queries about leases. */
 export interface LeaseRequest<Query = RawLeaseQuery> {
   readonly queries: readonly Query[];
   readonly answerAs?: AnswerAs;
@@ -162,7 +159,7 @@ export interface Proposal extends Omit<ProposeRequest, "batch"> {
 
 export const PROPOSALS = new ParcelKind(encodeProposal);
 
-/** Encodes only the batch, which the log needs as bytes. Its memory never changes. */
+/** Converts a proposal to a request within the same process. It encodes only the batch, which the log needs as bytes. The batch's memory never changes. */
 export function proposeRequestOf({
   expectedTerm,
   gateway,
@@ -196,7 +193,7 @@ function encodeProposal({
   stamps,
   commands,
 }: Proposal): Uint8Array {
-  const others = encodeProposeRequest({
+  const otherFields = encodeProposeRequest({
     expectedTerm,
     batch: EMPTY_BYTES,
     gateway,
@@ -206,7 +203,7 @@ function encodeProposal({
     traces,
     stamps,
   });
-  return encodeCommandBatch(commands, { others, field: BATCH_FIELD });
+  return encodeCommandBatch(commands, { others: otherFields, field: BATCH_FIELD });
 }
 
 /** `batch` is a view into `bytes`. @throws {DecodeError} */
@@ -235,7 +232,7 @@ export function encodeReadRequest({
   part,
 }: ReadRequest): Uint8Array {
   return wire.ReadRequest.encode({
-    reads: reads.map(wireRead),
+    reads: reads.map(readToWire),
     serializable,
     minRevision: minRevision > 0 ? minRevision : null,
     answerAs: wireId(answerAs ?? 0n),
@@ -247,7 +244,7 @@ export function encodeReadRequest({
   }).finish();
 }
 
-/** Sent as a read request, because broker permissions are given by subject. */
+/** Encodes the request for a part of a large response. It is sent as a read request, because broker permissions are given by subject. */
 export function encodeAnswerPartRequest(part: AnswerPartRequest): Uint8Array {
   return encodeReadRequest({ reads: [], serializable: false, part });
 }
@@ -256,17 +253,19 @@ export function encodeAnswerPartRequest(part: AnswerPartRequest): Uint8Array {
 export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
   const message = decodeMessage("ReadRequest", wire.ReadRequest, bytes);
   const { serializable, answerAs, takesLarge } = message;
-  const reads = message.reads.map(rawRead);
+  const reads = message.reads.map(rawReadFromWire);
   const minRevision = saturatingNumber(message.minRevision);
-  const short = {
+  const baseRequest = {
     reads,
     serializable,
     ...(minRevision > 0 && { minRevision }),
     answerAs: knownMember(answerAs),
     takesLarge,
   };
-  const length = message.needsSteps ? "steps" : message.isLong ? "long" : undefined;
-  const request: ReadRequest = length === undefined ? short : { ...short, length };
+  let length: ReadRequest["length"];
+  if (message.needsSteps) length = "steps";
+  else if (message.isLong) length = "long";
+  const request: ReadRequest = length === undefined ? baseRequest : { ...baseRequest, length };
   if (message.inParts) return { ...request, inParts: true };
   return message.part ? { ...request, part: answerPartRequestOf(message.part) } : request;
 }
@@ -275,21 +274,21 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
 export function encodeNodeAnswer(answer: NodeAnswer): Uint8Array {
   return wire.ReadResponse.encode(
     answer.kind === "results"
-      ? { results: { results: answer.results.map(wireResult) } }
-      : { refused: wireRefusal(answer.refusal) },
+      ? { results: { results: answer.results.map(resultToWire) } }
+      : { refused: refusalToWire(answer.refusal) },
   ).finish();
 }
 
 /** Encodes one element of a ReadResponse. */
 export function encodeResult(result: Result): Uint8Array {
-  return wire.Result.encode(wireResult(result)).finish();
+  return wire.Result.encode(resultToWire(result)).finish();
 }
 
 /** The results are views into `bytes`. @throws {DecodeError} */
 export function decodeNodeAnswer(bytes: Uint8Array): NodeAnswer {
   const { results, refused } = decodeMessage("ReadResponse", wire.ReadResponse, bytes);
-  if (results) return { kind: "results", results: (results.results ?? []).map(resultOf) };
-  if (refused) return { kind: "refused", refusal: refusalOf(refused) };
+  if (results) return { kind: "results", results: (results.results ?? []).map(resultFromWire) };
+  if (refused) return { kind: "refused", refusal: refusalFromWire(refused) };
   throw new DecodeError("ReadResponse", "it has no outcome");
 }
 
@@ -312,29 +311,29 @@ export function encodeLeaseRequest({ queries, answerAs }: LeaseRequest): Uint8Ar
 export function decodeLeaseRequest(bytes: Uint8Array): LeaseRequest<LeaseQuery> {
   const message = decodeMessage("LeaseRequest", wire.LeaseRequest, bytes);
   const queries = message.queries.map((query): LeaseQuery => {
-    const check = query.unchecked === true ? ({ isUnchecked: true } as const) : undefined;
+    const uncheckedFlag = query.unchecked === true ? ({ isUnchecked: true } as const) : undefined;
     if (query.keepAlive)
-      return { kind: "keep-alive", id: decodeLeaseKeepAliveRequest(query.keepAlive), ...check };
+      return { kind: "keep-alive", id: decodeLeaseKeepAliveRequest(query.keepAlive), ...uncheckedFlag };
     if (query.timeToLive)
-      return { kind: "time-to-live", ...decodeLeaseTimeToLiveRequest(query.timeToLive), ...check };
+      return { kind: "time-to-live", ...decodeLeaseTimeToLiveRequest(query.timeToLive), ...uncheckedFlag };
     throw new DecodeError("RawLeaseQuery", "its kind is not known");
   });
   return { queries, answerAs: knownMember(message.answerAs) };
 }
 
-function wireRead({ kind, bytes, caller }: RawRead): quorate.internal.v1.RawRead.$Properties {
-  const known = caller === undefined ? null : wireCaller(caller);
+function readToWire({ kind, bytes, caller }: RawRead): quorate.internal.v1.RawRead.$Properties {
+  const encodedCaller = caller === undefined ? null : wireCaller(caller);
   // The usual kind gets an object of a fixed shape.
-  if (kind === "slice") return { slice: bytes, caller: known };
-  return { [kind === "lease-access" ? "leaseAccess" : kind]: bytes, caller: known };
+  if (kind === "slice") return { slice: bytes, caller: encodedCaller };
+  return { [kind === "lease-access" ? "leaseAccess" : kind]: bytes, caller: encodedCaller };
 }
 
-function rawRead(message: quorate.internal.v1.RawRead.$Properties): RawRead {
-  const read = uncalledRead(message);
+function rawReadFromWire(message: quorate.internal.v1.RawRead.$Properties): RawRead {
+  const read = rawReadWithoutCaller(message);
   return message.caller ? { ...read, caller: callerOf(message.caller) } : read;
 }
 
-function uncalledRead(message: quorate.internal.v1.RawRead.$Properties): RawRead {
+function rawReadWithoutCaller(message: quorate.internal.v1.RawRead.$Properties): RawRead {
   if (message.range) return { kind: "range", bytes: message.range };
   if (message.txn) return { kind: "txn", bytes: message.txn };
   if (message.page) return { kind: "page", bytes: message.page };
@@ -347,29 +346,29 @@ function uncalledRead(message: quorate.internal.v1.RawRead.$Properties): RawRead
   throw new DecodeError("RawRead", "its kind is not known");
 }
 
-function wireResult(result: Result): WireResult {
+function resultToWire(result: Result): WireResult {
   const { cost } = result;
-  if (cost === undefined) return wireOutcome(result);
-  return { ...wireOutcome(result), cost: { bytes: cost.bytes, keptValues: [...cost.keptValues] } };
+  if (cost === undefined) return outcomeToWire(result);
+  return { ...outcomeToWire(result), cost: { bytes: cost.bytes, keptValues: [...cost.keptValues] } };
 }
 
-function resultOf(message: WireResult): Result {
-  if (!message.cost) return outcomeOf(message);
+function resultFromWire(message: WireResult): Result {
+  if (!message.cost) return outcomeFromWire(message);
   const keptValues = (message.cost.keptValues ?? []).map(({ key, bytes }) => ({
     key: key ?? EMPTY_BYTES,
     bytes: bytes ?? 0,
   }));
-  return { ...outcomeOf(message), cost: { bytes: counterOf(message.cost.bytes ?? 0, "cost"), keptValues } };
+  return { ...outcomeFromWire(message), cost: { bytes: counterOf(message.cost.bytes ?? 0, "cost"), keptValues } };
 }
 
-function wireOutcome(result: Result): WireResult {
+function outcomeToWire(result: Result): WireResult {
   if (!result.ok) return { failure: wireFailure(result.failure) };
   const { bytes, next, large } = result;
   if (large !== undefined) return { large: { header: bytes, id: wireId(large) } };
   return next === undefined ? { ok: bytes } : { partial: { response: bytes, next } };
 }
 
-function outcomeOf(message: WireResult): Result {
+function outcomeFromWire(message: WireResult): Result {
   if (message.ok) return { ok: true, bytes: message.ok };
   if (message.partial) {
     const { response, next } = message.partial;
@@ -383,11 +382,11 @@ function outcomeOf(message: WireResult): Result {
   throw new DecodeError("Result", "it is neither a response nor a failure");
 }
 
-function wireRefusal(refusal: Refusal): WireRefused {
+function refusalToWire(refusal: Refusal): WireRefused {
   return { reason: WIRE_REASONS[refusal.reason], term: refusal.term, leader: wireId(refusal.leader ?? 0n) };
 }
 
-function refusalOf(message: WireRefused): Refusal {
+function refusalFromWire(message: WireRefused): Refusal {
   return {
     reason: REASONS.get(message.reason ?? 0) ?? "unspecified",
     term: termOf(message.term ?? 0),

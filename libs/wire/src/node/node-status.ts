@@ -33,7 +33,7 @@ export interface NodeStatus {
   readonly lastIndex: LogIndex;
   /** The term of that entry. Missing while the log is empty. */
   readonly lastTerm?: Term;
-  /** Set during a joint configuration, which needs a majority of each of the two. */
+  /** The two sets of voters during a joint configuration, which needs a majority of each. */
   readonly joint?: VoterSets<bigint> | undefined;
   readonly commitIndex: LogIndex;
   readonly appliedIndex: LogIndex;
@@ -41,7 +41,7 @@ export interface NodeStatus {
   /** -1 before the first compaction. */
   readonly compactRevision: Revision;
   readonly dbSizeBytes: number;
-  /** Equal on all members at equal `appliedIndex`. */
+  /** A hash over the changes of all applied entries. It is equal on all members at equal `appliedIndex`. */
   readonly effectHash: number;
   readonly members: readonly NodeMember[];
   /** The program's version. */
@@ -49,11 +49,11 @@ export interface NodeStatus {
   readonly incarnation: number;
   /** Size of the keys and values in all stored rows. The quota limits this size. */
   readonly storedBytes: number;
-  /** 0: no quota. */
+  /** The limit for `storedBytes`, or 0 if there is no quota. */
   readonly quotaBytes: number;
   /** The active alarms. */
   readonly alarms: readonly Alarm[];
-  /** The removed members that one of them still names. Missing if there are none. */
+  /** The removed members that an active alarm still names. Missing if there are none. */
   readonly removedWithAlarm?: readonly bigint[];
   /** True if the log has lost entries. Until it has them again, the member serves no requests and can't lead. */
   readonly repairing: boolean;
@@ -64,15 +64,15 @@ export interface NodeStatus {
   /** The highest cluster version that this member supports. */
   readonly clusterVersionMax: number;
   readonly integrity: IntegrityStatus;
-  /** Index of the entry that the member waits at, because it can't apply it; 0: none. */
+  /** The index of the entry at which the member is blocked, because it can't apply it. 0 means that it isn't blocked. */
   readonly heldIndex: number;
   /** Number of requests since the start that had no effect, because no member could apply them. */
   readonly voidedRequests: number;
-  /** What healing does or waits for, as a text for people. Only a leader has one. */
+  /** What the automatic replacement of members does or waits for, as a text for people. Only a leader has one. */
   readonly healing?: string;
-  /** The `state` of its `WitnessFacts`. */
+  /** The state of the witness, as this member sees it. */
   readonly witness?: string;
-  /** The addresses of the voters' objects, if they have any. */
+  /** The addresses of the witness objects of the current voters, if they have any. */
   readonly witnessObjects?: readonly string[];
   /** The version of the applied users and roles: see `authVersionOf`. Missing if the member doesn't tell it. */
   readonly authVersion?: number;
@@ -170,7 +170,7 @@ export function statusOf(message: quorate.internal.v1.NodeStatus): NodeStatus {
   };
 }
 
-/** Also used for the members in other messages. */
+/** Converts a member to its protobuf form, for the status and for other messages. */
 export function wireMember(member: NodeMember): quorate.internal.v1.NodeMember.$Properties {
   return {
     id: wireId(member.id),

@@ -37,7 +37,7 @@ export function encodeReadResults(
   results: readonly (Result | RangeResult)[],
   allocate?: (bytes: number) => Uint8Array,
 ): Uint8Array {
-  const elements = results.map(elementOf);
+  const elements = results.map(toElement);
   let size = 0;
   for (const element of elements) size += fieldSize(sizeOf(element));
   const writer = new PartWriter(fieldSize(size), allocate);
@@ -50,16 +50,16 @@ export function encodeReadResults(
 }
 
 /** A result that is encoded already, or a whole response, or a range. */
-type Element = Uint8Array | Extract<Result, { ok: true }> | RangeResult;
+type ResultElement = Uint8Array | Extract<Result, { ok: true }> | RangeResult;
 
-function elementOf(result: Result | RangeResult): Element {
+function toElement(result: Result | RangeResult): ResultElement {
   if (result instanceof RangeResult) return result;
   const isPlain =
     result.ok && result.next === undefined && result.large === undefined && result.cost === undefined;
   return isPlain ? result : encodeResult(result);
 }
 
-function sizeOf(element: Element): number {
+function sizeOf(element: ResultElement): number {
   if (element instanceof RangeResult)
     return fieldSize(element.next === undefined ? element.bytes : partialSize(element));
   return "ok" in element ? fieldSize(element.bytes.length) : element.length;
@@ -69,7 +69,7 @@ function partialSize({ bytes, next }: RangeResult): number {
   return fieldSize(bytes) + fieldSize(next!.length);
 }
 
-function writeElement(writer: PartWriter, element: Element): void {
+function writeElement(writer: PartWriter, element: ResultElement): void {
   if (!(element instanceof RangeResult))
     return "ok" in element ? writer.bytes(OK, element.bytes) : writer.raw(element);
   const { header, range, next, bytes } = element;

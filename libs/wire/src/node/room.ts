@@ -1,30 +1,30 @@
-/** The space that is left in the store. A leader tells it to gateways if it compacts in the mode "space". */
+/** The space that is left in the store. A leader reports it to gateways if it compacts in the mode "space". */
 export interface Room {
   /** The figures include the writes up to this revision. */
   readonly revision: number;
   readonly quotaBytes: number;
   readonly freeBytes: number;
-  /** About what a compaction of everything would free. */
+  /** An estimate of the bytes that a compaction of all history would free. */
   readonly historyBytes: number;
-  /** Younger history is not compacted. */
+  /** The minimum retention: younger history is not compacted. */
   readonly keptMs: number;
   /** The time until enough history is old enough for a compaction. */
   readonly waitMs: number;
 }
 
-const HISTORY_PART_MIN = 0.05;
+const HISTORY_FRACTION_MIN = 0.05;
 
-const RESERVE_PART = 0.15;
+const RESERVED_FRACTION = 0.15;
 
-/** The space that is kept for those who write little. Gateways guard all of it, and the leader its second half. */
+/** Returns the space that is reserved for clients that write little. Gateways protect all of it, and the leader its second half. */
 export function reserveBytesOf({
   historyBytes,
   freeBytes,
 }: Pick<Room, "historyBytes" | "freeBytes">): number {
-  return RESERVE_PART * (historyBytes + freeBytes);
+  return RESERVED_FRACTION * (historyBytes + freeBytes);
 }
 
-/** False if the current keys fill the store. Waiting doesn't help then, so the alarm NOSPACE is the right answer. */
+/** True if history takes a notable part of the quota. Otherwise the current keys fill the store. Waiting for a compaction doesn't help then, so the alarm NOSPACE is the right reaction. */
 export function isHistoryToBlame(historyBytes: number, quotaBytes: number): boolean {
-  return historyBytes >= HISTORY_PART_MIN * quotaBytes;
+  return historyBytes >= HISTORY_FRACTION_MIN * quotaBytes;
 }

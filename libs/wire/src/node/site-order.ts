@@ -6,13 +6,13 @@ const { SiteResult } = quorate.internal.v1;
 export interface SiteOrder {
   readonly kind: "site";
   readonly isFailover: boolean;
-  /** Empty for a failover: the site of the members that answer. */
+  /** The site that gets the votes. It is empty for a failover, which selects the site of the reachable members. */
   readonly site: string;
   readonly dryRun: boolean;
   readonly source?: string;
 }
 
-/** See `SiteResponse` in `sites.proto`. */
+/** The result of a request to move the votes. See `SiteResponse` in `sites.proto`. */
 export interface SitePlan {
   readonly site: string;
   readonly voters: readonly string[];

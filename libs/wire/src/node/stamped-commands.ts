@@ -3,9 +3,9 @@ import { decodeRawCommandBatch, encodeCommandBatch } from "../log/commands";
 
 type Headers = Readonly<Record<string, string>>;
 
-/** Neighbouring commands of a proposal that came in one message of a client. See `WriteStamp`. */
+/** A run of consecutive commands in a proposal that came in one message of a client, with that message's stamp. See `WriteStamp`. */
 export interface StampedCommands {
-  /** The place of the first one in the batch, from 0. */
+  /** The position of the first command in the batch, from 0. */
   readonly position: number;
   readonly count: number;
   readonly client: number;
@@ -31,7 +31,7 @@ export function stampedCommandsOf(message: quorate.internal.v1.StampedCommands.$
 
 /** The commands that the leader has left out of a proposal. Its response has no results for them. */
 export interface StaleCommands {
-  /** The leader's present one. */
+  /** The leader's current generation: see {@link StampedCommands.generation}. */
   readonly generation: number;
   /** Indexes into the proposal's `stamps`. */
   readonly stamps: readonly number[];
@@ -48,10 +48,10 @@ export function staleCommandsOf(headers: Headers | undefined): StaleCommands | u
   return numbers && { generation: numbers[0]!, stamps: numbers.slice(1) };
 }
 
-/** Returns whether the command at a place of the batch was left out. */
-export function isStaleAt(stamps: readonly StampedCommands[], stale: StaleCommands): (at: number) => boolean {
+/** Returns a function that says whether the command at a position of the batch was left out. */
+export function isStaleAt(stamps: readonly StampedCommands[], stale: StaleCommands): (batchPosition: number) => boolean {
   const runs = stale.stamps.map((index) => stamps[index]!);
-  return (at) => runs.some(({ position, count }) => at >= position && at < position + count);
+  return (batchPosition) => runs.some(({ position, count }) => batchPosition >= position && batchPosition < position + count);
 }
 
 interface TracedBatch {
@@ -65,11 +65,11 @@ export function withoutCommands(
   isStale: (position: number) => boolean,
 ): TracedBatch {
   const commands = decodeRawCommandBatch(batch);
-  const kept = [...commands.keys()].filter((position) => !isStale(position));
+  const remainingPositions = [...commands.keys()].filter((position) => !isStale(position));
   return {
-    batch: encodeCommandBatch(kept.map((position) => commands[position]!)),
+    batch: encodeCommandBatch(remainingPositions.map((position) => commands[position]!)),
     traces: traces
       ?.filter(({ position }) => !isStale(position))
-      .map(({ position, traceparent }) => ({ position: kept.indexOf(position), traceparent })),
+      .map(({ position, traceparent }) => ({ position: remainingPositions.indexOf(position), traceparent })),
   };
 }

@@ -15,9 +15,9 @@ export interface ChunkPart {
   readonly isOfLastChunk: boolean;
 }
 
-/** No row is nearly as large. */
+/** The size limit of a chunk. No row is nearly as large. */
 const CHUNK_BYTES_MAX = 2 ** 30;
-const READING_HEADER = "Quorate-Reading-Ms";
+const READ_TIME_HEADER = "Quorate-Reading-Ms";
 
 /** Returns the response to a request for `range`. That is the chunk itself if the range covers it, or if the request names none. */
 export function encodeChunkPart(
@@ -48,11 +48,11 @@ export function partRangeOf(field: quorate.raft.v1.PartRange.$Properties | null 
   return field == null ? {} : { part: { offset: field.offset ?? 0, bytes: field.bytes ?? 0 } };
 }
 
-/** Tells how long the sender has needed for its response. Otherwise the receiver would take a slow disk for a full link. */
+/** Returns the header that says how long the sender needed to read its response. Without it, the receiver would take a slow disk for a congested link. */
 export function readingHeaders(ms: number): Record<string, string> {
-  return { [READING_HEADER]: String(Math.floor(ms)) };
+  return { [READ_TIME_HEADER]: String(Math.floor(ms)) };
 }
 
 export function readingMsOf(headers: Readonly<Record<string, string>> | undefined): number {
-  return Number(headers?.[READING_HEADER]) || 0;
+  return Number(headers?.[READ_TIME_HEADER]) || 0;
 }

@@ -30,10 +30,10 @@ type Wire = quorate.raft.v1.PeerMessage.$Properties;
 /** The format of the envelopes that this build sends and reads. */
 export const PEER_FORMAT = 2;
 
-/** All messages from one turn of the sender to one peer, in order. */
+/** All Raft messages that the sender has produced for one peer in one turn, in order. */
 export interface PeerEnvelope {
   readonly clusterId: bigint;
-  /** See `History`. */
+  /** The random number in the lineage of the sender's data, which distinguishes clusters with the same id. */
   readonly mark?: number | undefined;
   readonly from: MemberId;
   readonly to: MemberId;
@@ -44,26 +44,26 @@ export interface PeerEnvelope {
   readonly messages: readonly Message[];
   /** True if the sender has applied an entry that removed the receiver from the cluster. */
   readonly receiverRemoved?: boolean | undefined;
-  /** The cluster version that the sender has applied. `undefined`: it is too corrupt to start. */
+  /** The cluster version that the sender has applied. It is `undefined` if the sender's data are too corrupt for it to start. */
   readonly clusterVersion?: number | undefined;
-  /** The highest cluster version that the sender supports. `undefined`: the same. */
+  /** The highest cluster version that the sender supports. It is `undefined` if the sender's data are too corrupt for it to start. */
   readonly clusterVersionMax?: number | undefined;
   /** True if the envelope's format is unknown here. Its messages can't be read. */
   readonly unreadable?: boolean | undefined;
   readonly integrity?: IntegrityNote | undefined;
-  /** The sender has dropped an envelope of the receiver, because it knows this other start of the receiver. */
+  /** Set if the sender has dropped an envelope of the receiver, because it knows this other start of the receiver. */
   readonly knownStart?: Pick<PeerEnvelope, "incarnation" | "bootNonce"> | undefined;
 }
 
-/** Only entries lie here, so that those in Raft's cache keep no other data in memory. */
+/** The arena for the data of entries. Nothing else is allocated here, so that the entries in Raft's cache keep no other data in memory. */
 const entryMemory = new ByteArena();
 
-/** Returns new bytes. */
+/** Encodes an envelope into new memory. */
 export function encodePeerEnvelope(envelope: PeerEnvelope): Uint8Array {
   return writePeerEnvelope(envelope).finish();
 }
 
-/** Returns bytes that are valid until the next message is encoded. */
+/** Encodes an envelope into a shared buffer. The bytes are valid until the next message is encoded. */
 export function lendPeerEnvelope(envelope: PeerEnvelope): Uint8Array {
   return writePeerEnvelope(envelope).lend();
 }
@@ -201,7 +201,7 @@ function decodePeerMessage(wire: Wire): Message {
       kind: "heartbeat",
       term: termOf(term),
       round: counterOf(round, "round"),
-      commit: indexOf(commit),
+      commit: decodeLogIndex(commit),
     };
   }
   if (wire.heartbeatResponse) {
@@ -223,16 +223,16 @@ function decodePeerMessage(wire: Wire): Message {
       kind: "read-index-response",
       term: termOf(term),
       id: counterOf(id, "id"),
-      index: index == null ? undefined : indexOf(index),
+      index: index == null ? undefined : decodeLogIndex(index),
     };
   }
   if (wire.preVote) {
     const { term, last, committed } = wire.preVote;
-    return { kind: "pre-vote", term: termOf(term), last: entryId(last), committed: hint(committed) };
+    return { kind: "pre-vote", term: termOf(term), last: decodeEntryId(last), committed: decodeCommittedHint(committed) };
   }
   if (wire.vote) {
     const { term, last, transfer } = wire.vote;
-    return { kind: "vote", term: termOf(term), last: entryId(last), transfer: transfer ?? false };
+    return { kind: "vote", term: termOf(term), last: decodeEntryId(last), transfer: transfer ?? false };
   }
   if (wire.timeoutNow) return { kind: "timeout-now", term: termOf(wire.timeoutNow.term) };
   if (wire.preVoteResponse) {
@@ -241,7 +241,7 @@ function decodePeerMessage(wire: Wire): Message {
       kind: "pre-vote-response",
       term: termOf(term),
       granted: granted ?? false,
-      committed: hint(committed),
+      committed: decodeCommittedHint(committed),
       ...(unsure && { unsure }),
       ...(tail && { tail: decodeAppend(tail) }),
     };
@@ -259,17 +259,17 @@ function decodePeerMessage(wire: Wire): Message {
 }
 
 function decodeAppend(wire: quorate.raft.v1.Append.$Properties): AppendMessage {
-  const previous = entryId(wire.previous);
+  const previous = decodeEntryId(wire.previous);
   return {
     kind: "append",
     term: termOf(wire.term),
     round: counterOf(wire.round, "round"),
     previous,
     previousChain: wire.previousChain ?? 0,
-    entries: (wire.entries ?? []).map((entry, place) =>
-      decodeEntry(entry, (previous.index + 1 + place) as LogIndex),
+    entries: (wire.entries ?? []).map((entry, offset) =>
+      decodeEntry(entry, (previous.index + 1 + offset) as LogIndex),
     ),
-    commit: indexOf(wire.commit),
+    commit: decodeLogIndex(wire.commit),
   };
 }
 
@@ -298,7 +298,7 @@ function decodeInstallSnapshot(wire: quorate.raft.v1.InstallSnapshot.$Properties
     round: counterOf(wire.round, "round"),
     transfer: counterOf(wire.transfer, "transfer"),
     snapshot: {
-      ...entryId(wire.last),
+      ...decodeEntryId(wire.last),
       chain: wire.chain ?? 0,
       configuration: decodeConfiguration(wire.configuration ?? {}),
     },
@@ -330,16 +330,16 @@ function decodeEntry(wire: quorate.raft.v1.Entry.$Properties, index: LogIndex): 
 
 function decodeAppendResponse(wire: quorate.raft.v1.AppendResponse.$Properties): AppendResponse {
   const term = termOf(wire.term);
-  return { kind: "append-response", term, round: counterOf(wire.round, "round"), outcome: outcomeOf(wire) };
+  return { kind: "append-response", term, round: counterOf(wire.round, "round"), outcome: decodeAppendOutcome(wire) };
 }
 
-function outcomeOf({
+function decodeAppendOutcome({
   accepted,
   rejected,
 }: quorate.raft.v1.AppendResponse.$Properties): AppendResponse["outcome"] {
-  if (accepted) return { kind: "accepted", match: indexOf(accepted.match) };
+  if (accepted) return { kind: "accepted", match: decodeLogIndex(accepted.match) };
   if (rejected)
-    return { kind: "rejected", previous: indexOf(rejected.previous), hint: entryId(rejected.hint) };
+    return { kind: "rejected", previous: decodeLogIndex(rejected.previous), hint: decodeEntryId(rejected.hint) };
   throw new DecodeError("AppendResponse", "it has no outcome");
 }
 
@@ -351,14 +351,14 @@ const WIRE_ENTRY_TYPES: Readonly<Record<Entry["type"], quorate.raft.v1.EntryType
   configuration: quorate.raft.v1.EntryType.CONFIGURATION,
 };
 
-function entryId(wire: quorate.raft.v1.EntryId.$Properties | null | undefined): EntryId {
-  return { term: termOf(wire?.term), index: indexOf(wire?.index) };
+function decodeEntryId(wire: quorate.raft.v1.EntryId.$Properties | null | undefined): EntryId {
+  return { term: termOf(wire?.term), index: decodeLogIndex(wire?.index) };
 }
 
-function hint(wire: quorate.raft.v1.EntryId.$Properties | null | undefined): CommittedHint {
-  return wire == null ? undefined : entryId(wire);
+function decodeCommittedHint(wire: quorate.raft.v1.EntryId.$Properties | null | undefined): CommittedHint {
+  return wire == null ? undefined : decodeEntryId(wire);
 }
 
-function indexOf(value: WireInt64 | null | undefined): LogIndex {
+function decodeLogIndex(value: WireInt64 | null | undefined): LogIndex {
   return counterOf(value, "index") as LogIndex;
 }

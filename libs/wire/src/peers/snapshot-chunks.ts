@@ -81,9 +81,9 @@ export function decodeSnapshotRows(bytes: Uint8Array): ColumnRows[] {
 }
 
 export function encodeSnapshotChunk(chunk: SnapshotChunk): Uint8Array {
-  const { summary, ...rest } = chunk;
+  const { summary, ...otherFields } = chunk;
   const versioned = summary && { ...summary, format: SNAPSHOT_FORMAT };
-  return wire.SnapshotChunk.encode(versioned === undefined ? rest : { ...rest, summary: versioned }).finish();
+  return wire.SnapshotChunk.encode(versioned === undefined ? otherFields : { ...otherFields, summary: versioned }).finish();
 }
 
 /** The response to a request for a transfer that isn't open any more. */
@@ -92,8 +92,9 @@ export function encodeSnapshotGone(transfer: number, sequence: number): Uint8Arr
 }
 
 /**
- * Returns "gone" if the sender has closed the transfer. Byte fields are views into `bytes`. @throws {DecodeError} Also
- * for a summary with an unknown format.
+ * Decodes a chunk. Returns "gone" if the sender has closed the transfer. Byte fields are views into `bytes`.
+ *
+ * @throws {DecodeError} Also for a summary with an unknown format.
  */
 export function decodeSnapshotChunk(bytes: Uint8Array): SnapshotChunk | "gone" {
   const { transfer, sequence, rows, chain, summary } = decodeMessage(
@@ -130,8 +131,8 @@ function decodeSummary(summary: quorate.raft.v1.SnapshotSummary.$Properties): Sn
  * Hashes a chunk together with the hash before it. If two sides get the same hash, they saw the same chunks in the
  * same order.
  */
-export function chainChunk(before: Uint8Array, rows: Uint8Array): Uint8Array {
-  return createHash("sha256").update(before).update(rows).digest();
+export function chainChunk(previousHash: Uint8Array, rows: Uint8Array): Uint8Array {
+  return createHash("sha256").update(previousHash).update(rows).digest();
 }
 
 /** Asks for chunk `sequence` (from 0) of a member's state, or ends the transfer. */

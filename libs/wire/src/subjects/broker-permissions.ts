@@ -19,14 +19,14 @@ export const BROKER_ROLES = ["node", "gateway", "fanout", "client", "admin", "ba
 /** The user whose permissions are computed. */
 export interface BrokerUser {
   readonly roles: readonly BrokerRole[];
-  /** The token of this user's inboxes. `undefined`: an anonymous user; all of them share {@link ANONYMOUS_INBOX}. */
+  /** The subject token of this user's inboxes. It is `undefined` for an anonymous user, all of whom share {@link ANONYMOUS_INBOX}. */
   readonly user: string | undefined;
   /**
    * Nodes only: the member id as in subjects. `*`: any member, for a process with its own broker, where members need
    * no separate users.
    */
   readonly member?: string;
-  /** Applications only: the prefixes of the keys whose changes it may hear. Default: all that are published. */
+  /** For applications only: the key prefixes whose change events the user may subscribe to. Default: all events that are published. */
   readonly hears?: readonly Uint8Array[] | undefined;
 }
 
@@ -46,24 +46,24 @@ export type QueueRule = "none" | { readonly group: string } | "any";
 
 interface SubjectContext {
   /** Prefix of internal subjects, which only services use. */
-  readonly q: string;
+  readonly internal: string;
   /** Prefix of public subjects, which applications use too. */
-  readonly open: string;
+  readonly api: string;
   /** The member id, or `*` for any member. */
   readonly self: string;
   readonly user: string | undefined;
-  /** The event subjects that an application may hear. */
+  /** The event subjects that an application may subscribe to. */
   readonly events: readonly string[];
 }
 
 interface Grant {
   readonly roles: readonly BrokerRole[];
   readonly subject: string;
-  /** `undefined`: permission to publish. */
+  /** The allowed queue groups of a subscription. `undefined` makes this a permission to publish. */
   readonly queue: QueueRule | undefined;
 }
 
-/** A broker puts these in place of the reply subjects of requests that another account sends through a service import. */
+/** The subjects that a broker substitutes for the reply subjects of requests that another account sends through a service import. */
 const IMPORTED_REPLIES = "_R_.>";
 
 const NODE_CLIENTS = ["gateway", "fanout"] as const;
@@ -118,103 +118,103 @@ type Server = keyof typeof SERVICE_QUEUE;
  * The permissions for each subject, by the method or field of {@link Subjects} that builds it. A new one needs a row
  * here, otherwise this does not compile. The specs compare the rows with the subjects.
  */
-const GRANTS: { readonly [Method in keyof Subjects]: (place: SubjectContext) => readonly Grant[] } = {
-  raft: ({ q, self }) => [publish(["node"], `${q}.raft.${self}.*`)],
-  raftFromAny: ({ q, self }) => [subscribe(["node"], `${q}.raft.*.${self}`)],
-  snapshot: ({ q, self }) => [publish(["node"], `${q}.snap.${self}.*`)],
-  snapshotFromAny: ({ q, self }) => [subscribe(["node"], `${q}.snap.*.${self}`)],
-  claim: ({ q, self }) => [
-    publish(["node"], `${q}.claim.${self}`),
-    subscribe(["node"], `${q}.claim.${self}`),
+const GRANTS: { readonly [Method in keyof Subjects]: (context: SubjectContext) => readonly Grant[] } = {
+  raft: ({ internal, self }) => [publish(["node"], `${internal}.raft.${self}.*`)],
+  raftFromAny: ({ internal, self }) => [subscribe(["node"], `${internal}.raft.*.${self}`)],
+  snapshot: ({ internal, self }) => [publish(["node"], `${internal}.snap.${self}.*`)],
+  snapshotFromAny: ({ internal, self }) => [subscribe(["node"], `${internal}.snap.*.${self}`)],
+  claim: ({ internal, self }) => [
+    publish(["node"], `${internal}.claim.${self}`),
+    subscribe(["node"], `${internal}.claim.${self}`),
   ],
-  founding: ({ q, self }) => [
-    publish(["node"], `${q}.founding.*`),
-    subscribe(["node"], `${q}.founding.${self}`),
+  founding: ({ internal, self }) => [
+    publish(["node"], `${internal}.founding.*`),
+    subscribe(["node"], `${internal}.founding.${self}`),
   ],
-  // An empty message asks for the leader. The broker can't tell it from a message that names a leader, so all who may
+  // An empty message is a query for the leader. The broker can't tell it from a message that names a leader, so all who may
   // ask could also send a wrong name. That would cost a retry, but can't cause a wrong write.
-  leader: ({ q }) => [
-    publish(["node", ...NODE_CLIENTS, "backup"], `${q}.leader`),
-    subscribe(["node", ...NODE_CLIENTS, "backup"], `${q}.leader`),
+  leader: ({ internal }) => [
+    publish(["node", ...NODE_CLIENTS, "backup"], `${internal}.leader`),
+    subscribe(["node", ...NODE_CLIENTS, "backup"], `${internal}.leader`),
   ],
-  node: ({ q, self }) =>
+  node: ({ internal, self }) =>
     entriesOf(NODE_OPERATIONS).flatMap(([operation, senders]) => [
-      subscribe(["node"], `${q}.node.${self}.${operation}`),
-      publish(senders, `${q}.node.*.${operation}`),
+      subscribe(["node"], `${internal}.node.${self}.${operation}`),
+      publish(senders, `${internal}.node.*.${operation}`),
     ]),
-  feed: ({ q, self }) => [publish(["node"], `${q}.feed.${self}`), subscribe(["fanout"], `${q}.feed.*`)],
-  watchOpen: ({ q }) => [
-    publish(["gateway"], `${q}.watch.open`),
-    subscribe(["fanout"], `${q}.watch.open`, { group: SERVICE_QUEUE.fanout }),
+  feed: ({ internal, self }) => [publish(["node"], `${internal}.feed.${self}`), subscribe(["fanout"], `${internal}.feed.*`)],
+  watchOpen: ({ internal }) => [
+    publish(["gateway"], `${internal}.watch.open`),
+    subscribe(["fanout"], `${internal}.watch.open`, { group: SERVICE_QUEUE.fanout }),
   ],
-  watchControl: ({ q }) => [
-    publish(["gateway"], `${q}.watch.stream.*`),
-    subscribe(["fanout"], `${q}.watch.stream.*`),
+  watchControl: ({ internal }) => [
+    publish(["gateway"], `${internal}.watch.stream.*`),
+    subscribe(["fanout"], `${internal}.watch.stream.*`),
   ],
-  watchOpenAt: ({ q }) => [
-    publish(["gateway"], `${q}.watch.stream.*`),
-    subscribe(["fanout"], `${q}.watch.stream.*`),
+  watchOpenAt: ({ internal }) => [
+    publish(["gateway"], `${internal}.watch.stream.*`),
+    subscribe(["fanout"], `${internal}.watch.stream.*`),
   ],
-  watchDelivery: ({ q }) => [
-    publish(["fanout"], `${q}.watch.to.*.*`),
-    subscribe(["gateway"], `${q}.watch.to.*.*`),
+  watchDelivery: ({ internal }) => [
+    publish(["fanout"], `${internal}.watch.to.*.*`),
+    subscribe(["gateway"], `${internal}.watch.to.*.*`),
   ],
-  watchStream: ({ open }) => [
-    publish(APPLICATIONS, `${open}.watch.stream.*`),
-    subscribe(["fanout"], `${open}.watch.stream.*`),
+  watchStream: ({ api }) => [
+    publish(APPLICATIONS, `${api}.watch.stream.*`),
+    subscribe(["fanout"], `${api}.watch.stream.*`),
   ],
-  api: ({ open }) =>
+  api: ({ api }) =>
     entriesOf(API_GROUPS).flatMap(([service, { client, by }]) => [
-      ...client.map((method) => publish(["client"], `${open}.${service}.${method}`)),
-      publish(["admin"], `${open}.${service}.${by === "fanout" ? "create" : "*"}`),
-      subscribe([by], `${open}.${service}.${by === "fanout" ? "create" : "*"}`, {
+      ...client.map((method) => publish(["client"], `${api}.${service}.${method}`)),
+      publish(["admin"], `${api}.${service}.${by === "fanout" ? "create" : "*"}`),
+      subscribe([by], `${api}.${service}.${by === "fanout" ? "create" : "*"}`, {
         group: SERVICE_QUEUE[by],
       }),
     ]),
-  event: ({ open }) => [publish(["fanout"], `${open}.event.>`)],
+  event: ({ api }) => [publish(["fanout"], `${api}.event.>`)],
   anyEvent: ({ events }) => events.map((subject) => subscribe(APPLICATIONS, subject, "any")),
-  agents: ({ q }) => [publish(["backup"], `${q}.agent.roll`), subscribe(["backup"], `${q}.agent.roll`)],
-  tokenUses: ({ q }) => [publish(NODE_CLIENTS, `${q}.tokens`), subscribe(NODE_CLIENTS, `${q}.tokens`)],
-  backupEvent: ({ open }) => [
-    publish(["backup"], `${open}.backup.event.*`),
-    subscribe(["admin"], `${open}.backup.event.*`, "any"),
+  agents: ({ internal }) => [publish(["backup"], `${internal}.agent.roll`), subscribe(["backup"], `${internal}.agent.roll`)],
+  tokenUses: ({ internal }) => [publish(NODE_CLIENTS, `${internal}.tokens`), subscribe(NODE_CLIENTS, `${internal}.tokens`)],
+  backupEvent: ({ api }) => [
+    publish(["backup"], `${api}.backup.event.*`),
+    subscribe(["admin"], `${api}.backup.event.*`, "any"),
   ],
-  auditEntry: ({ open }) => [
-    publish(["gateway"], `${open}.audit.entry`),
-    subscribe(["admin"], `${open}.audit.entry`, "any"),
+  auditEntry: ({ api }) => [
+    publish(["gateway"], `${api}.audit.entry`),
+    subscribe(["admin"], `${api}.audit.entry`, "any"),
   ],
-  auditSearch: ({ open }) => [
-    publish(["admin"], `${open}.audit.search`),
-    subscribe(["gateway"], `${open}.audit.search`),
+  auditSearch: ({ api }) => [
+    publish(["admin"], `${api}.audit.search`),
+    subscribe(["gateway"], `${api}.audit.search`),
   ],
-  peerExtension: ({ q, self }) => [
-    publish(["node"], `${q}.ext.peer.${self}.*.*`),
-    subscribe(["node"], `${q}.ext.peer.*.${self}.*`),
+  peerExtension: ({ internal, self }) => [
+    publish(["node"], `${internal}.ext.peer.${self}.*.*`),
+    subscribe(["node"], `${internal}.ext.peer.*.${self}.*`),
   ],
-  nodeExtension: ({ q, self }) => [
-    publish(["node", ...NODE_CLIENTS, "backup"], `${q}.ext.node.*.*`),
-    subscribe(["node"], `${q}.ext.node.${self}.*`),
+  nodeExtension: ({ internal, self }) => [
+    publish(["node", ...NODE_CLIENTS, "backup"], `${internal}.ext.node.*.*`),
+    subscribe(["node"], `${internal}.ext.node.${self}.*`),
   ],
-  serviceExtension: ({ q }) => [
-    publish(["node", ...NODE_CLIENTS], `${q}.ext.all.*`),
-    subscribe(["node", ...NODE_CLIENTS], `${q}.ext.all.*`),
+  serviceExtension: ({ internal }) => [
+    publish(["node", ...NODE_CLIENTS], `${internal}.ext.all.*`),
+    subscribe(["node", ...NODE_CLIENTS], `${internal}.ext.all.*`),
   ],
   // The second last token tells the content: `r` for responses, `i` for feeds, `s` for the parts of a large request that was accepted.
-  inbox: ({ open, user }) => [
+  inbox: ({ api, user }) => [
     subscribe(
       [...NODE_CLIENTS, ...APPLICATIONS, "backup"],
-      `${user === undefined ? ANONYMOUS_INBOX : `${open}.inbox.${user}`}.>`,
+      `${user === undefined ? ANONYMOUS_INBOX : `${api}.inbox.${user}`}.>`,
       "any",
     ),
-    publish(["node", ...NODE_CLIENTS, "backup"], `${open}.inbox.>`),
+    publish(["node", ...NODE_CLIENTS, "backup"], `${api}.inbox.>`),
     publish([...NODE_CLIENTS, "backup"], `${ANONYMOUS_INBOX}.>`),
     publish([...NODE_CLIENTS, "backup"], IMPORTED_REPLIES),
-    publish(APPLICATIONS, `${open}.inbox.*.*.s.*`),
+    publish(APPLICATIONS, `${api}.inbox.*.*.s.*`),
   ],
-  nodeInbox: ({ q, user }) => [
-    ...(user === undefined ? [] : [subscribe(["node"], `${q}.inbox.${user}.>`)]),
-    publish(["node"], `${q}.inbox.>`),
-    publish([...NODE_CLIENTS, "admin", "backup"], `${q}.inbox.*.*.s.*`),
+  nodeInbox: ({ internal, user }) => [
+    ...(user === undefined ? [] : [subscribe(["node"], `${internal}.inbox.${user}.>`)]),
+    publish(["node"], `${internal}.inbox.>`),
+    publish([...NODE_CLIENTS, "admin", "backup"], `${internal}.inbox.*.*.s.*`),
   ],
 };
 
@@ -231,17 +231,17 @@ const DISCOVERY: readonly Grant[] = [
 ];
 
 /** All permissions that the user needs in this cluster, and no others. Sorted, without duplicates. */
-export function brokerPermissions(cluster: ClusterName, of: BrokerUser): BrokerPermissions {
+export function brokerPermissions(cluster: ClusterName, brokerUser: BrokerUser): BrokerPermissions {
   const subjects = new Subjects(cluster);
-  const place: SubjectContext = {
-    q: `q.${cluster}`,
-    open: `quorate.${cluster}`,
-    self: of.member ?? "*",
-    user: of.user,
-    events: of.hears?.map((prefix) => eventsBelow(subjects, prefix)!) ?? [subjects.anyEvent],
+  const context: SubjectContext = {
+    internal: `q.${cluster}`,
+    api: `quorate.${cluster}`,
+    self: brokerUser.member ?? "*",
+    user: brokerUser.user,
+    events: brokerUser.hears?.map((prefix) => eventsBelow(subjects, prefix)!) ?? [subjects.anyEvent],
   };
-  const granted = [...Object.values(GRANTS).flatMap((grants) => grants(place)), ...DISCOVERY].filter(
-    ({ roles }) => roles.some((role) => of.roles.includes(role)),
+  const granted = [...Object.values(GRANTS).flatMap((grants) => grants(context)), ...DISCOVERY].filter(
+    ({ roles }) => roles.some((role) => brokerUser.roles.includes(role)),
   );
   const publishing = granted.flatMap(({ subject, queue }) => (queue === undefined ? [subject] : []));
   const subscribing = new Map(
@@ -266,28 +266,25 @@ export interface BrokerUserOptions {
   };
 }
 
-/** Clients choose inboxes, and their keys name the subjects of events. So a denial there must not end a process. The probes still check inboxes. */
+/** Matches the subjects that clients choose: their inboxes, and events, whose subjects contain keys. A denial there must not end a process. The probes still check inboxes. */
 const CHOSEN_BY_CLIENTS = new RegExp(
   `^(?:${ANONYMOUS_INBOX}|_R_|(?:q|quorate)\\.[^.]+\\.(?:inbox|event))\\.`,
 );
 
-export function brokerUserOptions(cluster: ClusterName, of: BrokerUser): BrokerUserOptions {
-  const { publish: publishing, subscribe: subscribing } = brokerPermissions(cluster, of);
+export function brokerUserOptions(cluster: ClusterName, brokerUser: BrokerUser): BrokerUserOptions {
+  const { publish: publishing, subscribe: subscribing } = brokerPermissions(cluster, brokerUser);
   const subjects = new Subjects(cluster);
-  const isNode = of.roles.includes("node");
+  let inboxPrefix: string = ANONYMOUS_INBOX;
+  if (brokerUser.user !== undefined)
+    inboxPrefix = brokerUser.roles.includes("node") ? subjects.nodeInbox(brokerUser.user) : subjects.inbox(brokerUser.user);
   return {
-    inboxPrefix:
-      of.user === undefined
-        ? ANONYMOUS_INBOX
-        : isNode
-          ? subjects.nodeInbox(of.user)
-          : subjects.inbox(of.user),
+    inboxPrefix,
     acceptsReply: (reply, subject) =>
       isReplySubject(reply) && (subject.startsWith("q.") || !isServiceInbox(reply)),
     needs: {
       publish: publishing.filter((subject) => !CHOSEN_BY_CLIENTS.test(subject)),
       subscribe: subscribing.map(({ subject }) => subject),
-      probes: probesOf(publishing),
+      probes: probeSubjects(publishing),
     },
   };
 }
@@ -296,7 +293,7 @@ export function brokerUserOptions(cluster: ClusterName, of: BrokerUser): BrokerU
  * Returns a subject for each pattern that matches it but has no subscribers: no member has id 0. Patterns without
  * wildcards are left out, because they name subjects in use. So are events, because their subscribers use wildcards.
  */
-function probesOf(patterns: readonly string[]): string[] {
+function probeSubjects(patterns: readonly string[]): string[] {
   return patterns
     .filter((pattern) => /[*>]/.test(pattern) && !pattern.includes(".event."))
     .map((pattern) => pattern.replaceAll(/[*>]/g, "0"));
@@ -310,6 +307,6 @@ function subscribe(roles: readonly BrokerRole[], subject: string, queue: QueueRu
   return { roles, subject, queue };
 }
 
-function entriesOf<K extends string, V>(of: Readonly<Record<K, V>>): [K, V][] {
-  return Object.entries(of) as [K, V][];
+function entriesOf<K extends string, V>(record: Readonly<Record<K, V>>): [K, V][] {
+  return Object.entries(record) as [K, V][];
 }

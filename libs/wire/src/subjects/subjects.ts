@@ -55,18 +55,18 @@ export class Subjects extends PublicSubjects {
     return `${this.#internal}.snap.*.${hexId(to)}`;
   }
 
-  /** A starting process asks here if another process already runs as `member`. */
+  /** The subject on which a starting process checks whether another process already runs as `member`. */
   claim(member: bigint): string {
     return `${this.#internal}.claim.${hexId(member)}`;
   }
 
-  /** Nodes ask `member` here if it has data, before they create the cluster. Requests about healing come here too. */
+  /** The subject on which nodes ask `member` whether it has data, before they bootstrap the cluster. Requests about replacing members come here too. */
   founding(member: bigint): string {
     return `${this.#internal}.founding.${hexId(member)}`;
   }
 
   node(member: bigint, operation: NodeOperation): string {
-    // Requests mostly go to the same subject again. A known text is found in a map without being hashed.
+    // Requests mostly go to the same subject again. The same string object is found in a map without being hashed again.
     const last = this.#lastNode[operation];
     if (last?.member === member) return last.subject;
     const subject = `${this.#internal}.node.${hexId(member)}.${operation}`;
@@ -121,11 +121,7 @@ export class Subjects extends PublicSubjects {
   }
 }
 
-/**
- * True if a response may be sent to `reply`. The requester chooses this subject. It could name an internal subject
- * where only the answering process may publish, and so forge a message between members. So answers go only to inboxes
- * and to subjects outside the cluster.
- */
+/** True if a response may be sent to `reply`. The requester chooses this subject. It could name an internal subject where only the responding process may publish, and so forge a message between members. So responses go only to inboxes and to subjects outside the cluster. */
 export function isReplySubject(reply: string): boolean {
   return !/^(?:q|quorate)\.[^.]*\.(?!inbox\.)/.test(reply);
 }
@@ -145,16 +141,16 @@ const SERVICE_INBOX = new RegExp(`^(?:q|quorate)\\.[^.]+\\.inbox\\.[^.]+\\.${SER
  * because the broker lets only this member publish there. `undefined` for any other subject.
  */
 export function senderOf(subject: string): bigint | undefined {
-  const [prefix, , group, from, to, ...rest] = subject.split(".");
-  if (prefix !== "q" || (group !== "raft" && group !== "snap") || to === undefined || rest.length > 0)
+  const [prefix, , group, from, to, ...extraTokens] = subject.split(".");
+  if (prefix !== "q" || (group !== "raft" && group !== "snap") || to === undefined || extraTokens.length > 0)
     return undefined;
   return from !== undefined && /^[0-9a-f]{1,16}$/.test(from) ? parseHexId(from) : undefined;
 }
 
 /** Returns the only member that answers on a subject of {@link Subjects.node}. `undefined` for any other subject. */
 export function answererOf(subject: string): bigint | undefined {
-  const [prefix, , group, member, operation, ...rest] = subject.split(".");
-  if (prefix !== "q" || group !== "node" || operation === undefined || rest.length > 0) return undefined;
+  const [prefix, , group, member, operation, ...extraTokens] = subject.split(".");
+  if (prefix !== "q" || group !== "node" || operation === undefined || extraTokens.length > 0) return undefined;
   return member !== undefined && /^[0-9a-f]{1,16}$/.test(member) ? parseHexId(member) : undefined;
 }
 
@@ -163,7 +159,7 @@ export function hasOneReceiver(subject: string): boolean {
   return /^q\.[^.]+\.(?:raft|snap|node)\./.test(subject);
 }
 
-/** True if the messages to this subject are about the watch streams of one gateway, or of one fan-out. Only it subscribes. */
+/** True if the messages to this subject are about the watch streams of one gateway or one fan-out, which is its only subscriber. */
 export function isWatchStream(subject: string): boolean {
   const [prefix, , group, kind] = subject.split(".");
   return prefix === "q" && group === "watch" && (kind === "to" || kind === "stream");
