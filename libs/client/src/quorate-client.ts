@@ -142,21 +142,21 @@ export interface ClientDependencies {
   readonly randomId?: (() => bigint) | undefined;
   /** The prefix of the subjects on which the broker lets this client receive. Default: `_INBOX`. */
   readonly inboxPrefix?: string | undefined;
-  /** Returns an error while others could hear a password or token on the transport. Default: nobody can. */
+  /** Returns an error while others could read a password or token on the transport. Default: the transport is private. */
   readonly secrecy?: (() => QuorateError | undefined) | undefined;
   /** @internal Moves `transport` to a broker that reaches the leader. */
   readonly choice?: LeaderSearch | undefined;
-  /** @internal For an operator's tools, which must be able to examine a member without quorum. */
+  /** @internal Keeps the client at its broker without a leader. An operator's tools must be able to examine a member that has lost quorum. */
   readonly staysWithoutLeader?: boolean;
   /** @internal For tools that must renew or revoke any lease, also one that keys with a TTL share. */
   readonly changesSharedLeases?: boolean;
 }
 
-/** Makes a namespace of a client: it sees only some keys, and shares everything else. */
+/** Describes a view of a root client: it sees only some keys, and shares everything else. */
 interface Namespace {
   readonly root: QuorateClient;
   readonly keys: KeySpace;
-  /** If set, the new client stands in for this client, and is closed with it. Its writes may use the margin beyond the space quota. */
+  /** If set, the new client acts for this one, and is closed with it. Its writes may use the margin: the headroom beyond the space quota. */
   readonly marginOf?: QuorateClient;
   /** The new client still works while the client of `marginOf` is being closed. */
   readonly outlastsClose?: boolean;
@@ -176,9 +176,9 @@ interface SharedParts {
   readonly starting: StartingWatches;
 }
 
-const TIMEOUT_MS = 5000;
+const DEFAULT_TIMEOUT_MS = 5000;
 const SESSION_TTL_SECONDS = 10;
-const PENDING_CALLS_MAX = 65_536;
+const DEFAULT_PENDING_CALLS_MAX = 65_536;
 const READ = { writes: false } as const;
 const WRITE = { writes: true } as const;
 const LEASE_CHANGE = { writes: true, waitsFor: "log", needsLeader: true, isUrgent: true } as const;
@@ -190,20 +190,20 @@ const LEASE_RENEWAL = { writes: false, needsLeader: true, isUrgent: true } as co
  * Calls of one turn of the event loop are sent together, so `Promise.all` is much faster than one call after another. Writes of one
  * key take effect in the order of their calls. Other calls may take effect in any order, so await each before the next if that matters.
  *
- * A failed call rejects with a {@link QuorateError}; a wait for a lock may also end with a `ClaimLostError`. Reads are repeated until their timeout while the cluster is
- * unavailable. Writes wait for a connection and a leader, but are never repeated, and the error's `outcome` says whether a write may have taken effect.
+ * A failed call rejects with a {@link QuorateError}; a wait for a lock may also end with a `ClaimLostError`. Reads are retried until their timeout while the cluster is
+ * unavailable. Writes wait for a connection and a leader, but are never retried, and the error's `outcome` says whether a write may have taken effect.
  * Such a write never takes effect after a later one that has succeeded.
  */
 export class QuorateClient implements AsyncDisposable {
   /** Changes the members of the cluster and its leader. See also `members`. */
   readonly membership = new ClusterMembership({
     ask: ({ service, method }, request, options, decode) =>
-      this.#ask(this.#subjects.api(service, method), request, options, WRITE, decode),
+      this.#sendAlone(this.#subjects.api(service, method), request, options, WRITE, decode),
   });
-  /** Tells how the cluster is doing, who loads it, and what fills it. */
+  /** Reports the cluster's health, the sources of its load, and which keys use its space. */
   readonly inspection = new ClusterInspection({
     ask: ({ service, method }, request, options, decode) =>
-      this.#ask(this.#subjects.api(service, method), request, options, READ, decode),
+      this.#sendAlone(this.#subjects.api(service, method), request, options, READ, decode),
   });
   /** Manages the quotas of prefixes and users. */
   readonly quotas: ClusterQuotas;
@@ -218,17 +218,18 @@ export class QuorateClient implements AsyncDisposable {
   readonly #scheduler: Scheduler;
   readonly #randomId: () => bigint;
   readonly #inboxPrefix: string;
-  /** Watches and informers that have not ended. */
-  readonly #open: Set<AsyncDisposable>;
+  /** The watches, informers and other resources that `close` must dispose of. */
+  readonly #openResources: Set<AsyncDisposable>;
   readonly #onClose: () => Promise<void>;
   /** The client that has the connection: this one, unless this is a namespace of it. */
   readonly #root: QuorateClient;
+  /** The client that this one acts for, if this one may write beyond the space quota. See `Namespace.marginOf`. */
   readonly #marginOf: QuorateClient | undefined;
   readonly #outlastsClose: boolean;
   readonly #keys: KeySpace;
   readonly #shared: SharedParts;
   #closed = false;
-  /** Set in the root if its connection has given up. */
+  /** Set in the root client if its connection has closed for good. */
   #failure: QuorateError | undefined;
 
   constructor(
@@ -245,8 +246,8 @@ export class QuorateClient implements AsyncDisposable {
     this.#keys = namespace?.keys ?? KeySpace.whole;
     this.#marginOf = namespace?.marginOf;
     this.#outlastsClose = namespace?.outlastsClose === true;
-    this.#open = this.#marginOf === undefined ? new Set() : this.#marginOf.#open;
-    this.#timeoutMs = options.timeoutMs ?? TIMEOUT_MS;
+    this.#openResources = this.#marginOf === undefined ? new Set() : this.#marginOf.#openResources;
+    this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
     this.#subjects = new PublicSubjects(parseClusterName(options.cluster));
     this.#transport = dependencies.transport;
     this.#clock = dependencies.clock ?? systemClock;
@@ -288,32 +289,32 @@ export class QuorateClient implements AsyncDisposable {
     options: ConnectOptions | SharedConnectOptions,
     dependencies: Omit<ClientDependencies, "transport"> = {},
   ): Promise<QuorateClient> {
-    let found: Awaited<ReturnType<typeof connectToCluster>>;
+    let connection: Awaited<ReturnType<typeof connectToCluster>>;
     try {
       checkConnectOptions(options);
       checkCredentialsSource(options.credentials);
-      found = await connectToCluster(options, dependencies.clock ?? systemClock);
+      connection = await connectToCluster(options, dependencies.clock ?? systemClock);
     } catch (error) {
-      // The errors of the broker come from libraries that the services use, too.
+      // The broker's errors come from libraries that the services use too, so they have no `toJSON` of their own.
       throw error instanceof Error ? withJson(error) : error;
     }
-    const { cluster, ...connected } = found;
+    const { cluster, ...connected } = connection;
     const { transport } = connected;
     const clock = dependencies.clock ?? systemClock;
-    const requests = new ServiceRequests(found, new PublicSubjects(parseClusterName(cluster)), clock);
+    const requests = new ServiceRequests(connection, new PublicSubjects(parseClusterName(cluster)), clock);
     // A client that may not send its password learns that, and what to do, from its first call.
-    const mayCall = options.credentials === undefined || found.secrecy() === undefined;
+    const mayCall = options.credentials === undefined || connection.secrecy() === undefined;
     if (options.checkCluster !== false && mayCall) await requests.warnIfSilent();
-    const named = options.cluster === undefined ? { ...options, cluster } : (options as ClientOptions);
+    const clientOptions = options.cluster === undefined ? { ...options, cluster } : (options as ClientOptions);
     const client = new QuorateClient(
-      withName(named),
+      withName(clientOptions),
       { ...dependencies, ...connected, requests },
       async () => {
         requests.stopChecking();
         await transport[Symbol.asyncDispose]();
       },
     );
-    // Its loops over watches would wait for ever.
+    // Close the client with its connection. Otherwise loops over its watches would wait forever.
     let wasConnected = transport.status === "connected";
     transport.onStatus((status) => {
       if (status !== "closed") return void (wasConnected = status === "connected");
@@ -343,26 +344,26 @@ export class QuorateClient implements AsyncDisposable {
     value: Bytes,
     options: PutOptions & TimeToLiveOptions & GuardOptions & CallOptions = {},
   ): Promise<PutResult> {
-    const known = CALLS.put.check(options);
-    if (known.guard !== undefined || known.keepTtl === true)
-      return this.#putIf({ key, verb: "put" }, value, known);
-    const ownKey = copyIfBytes(key);
-    const request = putRequest(ownKey, value, known);
-    if (known.ttlSeconds !== undefined) {
-      const { ttlSeconds, ...others } = known;
-      const ownValue = copyIfBytes(value);
-      return this.inOrder(ownKey, others, (ordered) =>
+    const checkedOptions = CALLS.put.check(options);
+    if (checkedOptions.guard !== undefined || checkedOptions.keepTtl === true)
+      return this.#putIf({ key, verb: "put" }, value, checkedOptions);
+    const keyCopy = copyIfBytes(key);
+    const request = putRequest(keyCopy, value, checkedOptions);
+    if (checkedOptions.ttlSeconds !== undefined) {
+      const { ttlSeconds, ...putOptions } = checkedOptions;
+      const valueCopy = copyIfBytes(value);
+      return this.inOrder(keyCopy, putOptions, (ordered) =>
         this.#shared.expiring.write({ ...ordered, ttlSeconds }, (leased) =>
-          this.put(ownKey, ownValue, { ...ordered, ...leased }),
+          this.put(keyCopy, valueCopy, { ...ordered, ...leased }),
         ),
       );
     }
-    const sent = this.#keys.request(request);
-    const bytes = etcdserverpb.PutRequest.encode(sent).finish();
+    const prefixedRequest = this.#keys.request(request);
+    const bytes = etcdserverpb.PutRequest.encode(prefixedRequest).finish();
     return this.#write(
       { kind: "put", bytes },
-      () => [sent],
-      known,
+      () => [prefixedRequest],
+      checkedOptions,
       (payload) =>
         putResult(this.#keys.answer(decodeMessage("PutResponse", etcdserverpb.PutResponse, payload))),
     );
@@ -395,11 +396,11 @@ export class QuorateClient implements AsyncDisposable {
     revision: number,
     options: CreateOptions & GuardOptions & CallOptions = {},
   ): Promise<PutResult> {
-    const known = CALLS.update.check(options);
+    const checkedOptions = CALLS.update.check(options);
     return this.#putIf(
       { key, revision: givenWholeNumber("revision", revision), verb: "update" },
       value,
-      known,
+      checkedOptions,
     );
   }
 
@@ -409,11 +410,11 @@ export class QuorateClient implements AsyncDisposable {
    * @throws {QuorateError} NOT_FOUND: the key doesn't exist, or has expired.
    */
   async touch(key: Bytes, ttlSeconds: number, options: GuardOptions & CallOptions = {}): Promise<PutResult> {
-    const known = CALLS.touch.check(options);
+    const checkedOptions = CALLS.touch.check(options);
     if (!SECONDS.accepts(ttlSeconds))
       throw invalidArgument(`The TTL of touch must be ${SECONDS.mustBe}, not ${described(ttlSeconds)}`);
     try {
-      return await this.put(key, "", { ...known, ttlSeconds, ignoreValue: true });
+      return await this.put(key, "", { ...checkedOptions, ttlSeconds, ignoreValue: true });
     } catch (cause) {
       if (!isRefusal(cause, "key-not-found")) throw cause;
       throw new QuorateError(
@@ -430,8 +431,8 @@ export class QuorateClient implements AsyncDisposable {
     key: Bytes,
     options: ReadOptions & Pick<RangeOptions, "keysOnly"> & CallOptions = {},
   ): Promise<KeyValue | undefined> {
-    const known = CALLS.get.check(options);
-    const { keyValues } = await this.range(exactly(key), known);
+    const checkedOptions = CALLS.get.check(options);
+    const { keyValues } = await this.range(exactly(key), checkedOptions);
     return keyValues[0];
   }
 
@@ -448,7 +449,7 @@ export class QuorateClient implements AsyncDisposable {
     const { limit = 0, countOnly = false, order, sortBy = "key" } = options;
     const sortOrder = order === "descending" ? "descend" : "none";
     const { rangeEnd } = request;
-    const alone = isLongRange({
+    const isSlowRange = isLongRange({
       rangeEnd: rangeEnd ?? undefined,
       limit,
       countOnly,
@@ -457,9 +458,9 @@ export class QuorateClient implements AsyncDisposable {
     });
     const decode = (payload: Uint8Array): RangeResult =>
       rangeResult(this.#keys.answer(decodeMessage("RangeResponse", etcdserverpb.RangeResponse, payload)));
-    this.#mustBeOpen();
+    this.#assertOpen();
     const needsLeader = options.serializable !== true;
-    const waitsFor = alone ? "itself" : needsLeader ? "read index" : "one member";
+    const waitsFor = isSlowRange ? "itself" : needsLeader ? "read index" : "one member";
     return this.#shared.sender.batched(
       { kind: "range", bytes },
       { writes: false, decode, waitsFor, needsLeader },
@@ -482,14 +483,14 @@ export class QuorateClient implements AsyncDisposable {
     } & GuardOptions &
       CallOptions = {},
   ): Promise<DeleteResult> {
-    const { modRevision, revision = modRevision, ...others } = CALLS.delete.check(options);
-    if (revision === undefined) return this.deleteRange(exactly(key), others);
+    const { modRevision, revision = modRevision, ...deleteOptions } = CALLS.delete.check(options);
+    if (revision === undefined) return this.deleteRange(exactly(key), deleteOptions);
     if (revision !== (modRevision ?? revision))
       throw invalidArgument("Give either revision or modRevision, which mean the same");
-    const { previous, guard, ...callOptions } = others;
+    const { previous, guard, ...callOptions } = deleteOptions;
     const write = operation.delete(key, { previous });
-    const wanted = { key, revision, guard: absoluteGuard(guard, this.#keys), write };
-    return deleteIf({ ...wanted, verb: "delete" }, callOptions, this);
+    const conditions = { key, revision, guard: absoluteGuard(guard, this.#keys), write };
+    return deleteIf({ ...conditions, verb: "delete" }, callOptions, this);
   }
 
   /**
@@ -505,14 +506,14 @@ export class QuorateClient implements AsyncDisposable {
     const { guard, previous, ...callOptions } = CALLS.deleteRange.check(options);
     if (guard !== undefined) {
       const write = operation.deleteRange(range, { previous });
-      const wanted = { key: rangeOf(range).start, guard: absoluteGuard(guard, this.#keys), write };
-      return deleteIf({ ...wanted, verb: "delete" }, callOptions, this);
+      const conditions = { key: rangeOf(range).start, guard: absoluteGuard(guard, this.#keys), write };
+      return deleteIf({ ...conditions, verb: "delete" }, callOptions, this);
     }
-    const sent = this.#keys.request(deleteRangeRequest(range, { previous }));
-    const bytes = etcdserverpb.DeleteRangeRequest.encode(sent).finish();
+    const prefixedRequest = this.#keys.request(deleteRangeRequest(range, { previous }));
+    const bytes = etcdserverpb.DeleteRangeRequest.encode(prefixedRequest).finish();
     return this.#write(
       { kind: "delete-range", bytes },
-      () => [sent],
+      () => [prefixedRequest],
       callOptions,
       (payload) =>
         deleteResult(
@@ -540,10 +541,10 @@ export class QuorateClient implements AsyncDisposable {
     range: Bytes | KeyRange,
     options: ListOptions & CallOptions = {},
   ): AsyncGenerator<RangeResult, undefined> {
-    const known = CALLS.list.check(options);
+    const checkedOptions = CALLS.list.check(options);
     const call: RangeCall = (part, rangeOptions) => this.range(part, rangeOptions);
-    for await (const page of rangePages(range, known, call)) {
-      if (page.count === 0 && typeof range === "string") await refuseIfPrefix(range, known, call);
+    for await (const page of rangePages(range, checkedOptions, call)) {
+      if (page.count === 0 && typeof range === "string") await refuseIfPrefix(range, checkedOptions, call);
       yield page;
     }
   }
@@ -569,7 +570,7 @@ export class QuorateClient implements AsyncDisposable {
       revision: givenWholeNumber("revision", revision),
       physical: options.physical ?? false,
     }).finish();
-    this.#mustBeOpen();
+    this.#assertOpen();
     return this.#shared.sender.batched(
       { kind: "compact", bytes: request },
       { writes: true, decode: () => undefined, waitsFor: "itself", needsLeader: true },
@@ -589,7 +590,7 @@ export class QuorateClient implements AsyncDisposable {
   watch(ranges: WatchedRanges, options: WatchOptions = {}): Watch {
     const watch = new Watch(ranges, options, this.#watchDependencies());
     if (watch.isEnded) return watch;
-    this.#opened(watch);
+    this.#trackResource(watch);
     if (watch.starting !== undefined) this.#shared.starting.add(watch.starting);
     return watch;
   }
@@ -608,14 +609,14 @@ export class QuorateClient implements AsyncDisposable {
       ...this.#watchDependencies(),
       range: (part, rangeOptions) => this.range(part, rangeOptions),
     });
-    if (!informer.isEnded) this.#opened(informer);
+    if (!informer.isEnded) this.#trackResource(informer);
     return informer;
   }
 
   /** Returns the status of the member that answers. */
   async status(options: CallOptions = {}): Promise<MemberStatus> {
     const request = etcdserverpb.StatusRequest.encode({}).finish();
-    return this.#ask(this.#subjects.api("maintenance", "status"), request, options, READ, (payload) =>
+    return this.#sendAlone(this.#subjects.api("maintenance", "status"), request, options, READ, (payload) =>
       memberStatus(decodeMessage("StatusResponse", etcdserverpb.StatusResponse, payload)),
     );
   }
@@ -623,7 +624,7 @@ export class QuorateClient implements AsyncDisposable {
   /** Returns the active alarms. */
   async alarms(options: CallOptions = {}): Promise<Alarm[]> {
     const request = etcdserverpb.AlarmRequest.encode({}).finish();
-    return this.#ask(this.#subjects.api("maintenance", "alarm"), request, options, READ, (payload) =>
+    return this.#sendAlone(this.#subjects.api("maintenance", "alarm"), request, options, READ, (payload) =>
       alarmList(decodeMessage("AlarmResponse", etcdserverpb.AlarmResponse, payload)),
     );
   }
@@ -635,7 +636,7 @@ export class QuorateClient implements AsyncDisposable {
       type: type === "NOSPACE" ? "no-space" : "corrupt",
       memberId,
     });
-    return this.#ask(this.#subjects.api("maintenance", "alarm"), request, options, WRITE, () => undefined);
+    return this.#sendAlone(this.#subjects.api("maintenance", "alarm"), request, options, WRITE, () => undefined);
   }
 
   /** Returns all members, confirmed by a quorum. With `serializable`, one member answers alone, and its list may be stale. */
@@ -643,7 +644,7 @@ export class QuorateClient implements AsyncDisposable {
     const { serializable, timeoutMs, signal, onHeader } = CALLS.members.check(options);
     const call = { timeoutMs, signal, onHeader };
     const request = etcdserverpb.MemberListRequest.encode({ linearizable: serializable !== true }).finish();
-    return this.#ask(this.#subjects.api("cluster", "memberlist"), request, call, READ, (payload) =>
+    return this.#sendAlone(this.#subjects.api("cluster", "memberlist"), request, call, READ, (payload) =>
       memberList(decodeMessage("MemberListResponse", etcdserverpb.MemberListResponse, payload)),
     );
   }
@@ -699,12 +700,12 @@ export class QuorateClient implements AsyncDisposable {
     return new Queue(name, options, {
       ...this.#transactDependencies(),
       schema,
-      workerClient: this.#withMargin(),
-      closingClient: this.#withMargin(true),
+      workerClient: this.#withQuotaMargin(),
+      closingClient: this.#withQuotaMargin(true),
       wallClock: wallClockOf(this.#dependencies.clock),
       spans: this.#shared.spans,
       scheduler: this.#scheduler,
-      opened: (opened) => this.#opened(opened),
+      opened: (opened) => this.#trackResource(opened),
       ended: this.#watchDependencies().ended,
     });
   }
@@ -724,9 +725,9 @@ export class QuorateClient implements AsyncDisposable {
       TTL: givenWholeNumber("ttlSeconds", Math.ceil(ttlSeconds)),
       ID: wireId(id),
     }).finish();
-    return this.#ask(
+    return this.#sendAlone(
       this.#subjects.api("lease", "grant"),
-      this.#marked(request),
+      this.#withMarginFlag(request),
       callOptions,
       LEASE_CHANGE,
       (payload) => leaseTtl(decodeMessage("LeaseGrantResponse", LeaseGrantResponse, payload)),
@@ -741,7 +742,7 @@ export class QuorateClient implements AsyncDisposable {
   async revokeLease(id: bigint, options: CallOptions = {}): Promise<void> {
     this.#checkLeaseId(id, "revoke");
     const request = etcdserverpb.LeaseRevokeRequest.encode({ ID: wireId(id) }).finish();
-    return this.#ask(this.#subjects.api("lease", "revoke"), request, options, LEASE_CHANGE, () => undefined);
+    return this.#sendAlone(this.#subjects.api("lease", "revoke"), request, options, LEASE_CHANGE, () => undefined);
   }
 
   /**
@@ -753,7 +754,7 @@ export class QuorateClient implements AsyncDisposable {
     this.#checkLeaseId(id, "renew");
     const { LeaseKeepAliveRequest, LeaseKeepAliveResponse } = etcdserverpb;
     const request = LeaseKeepAliveRequest.encode({ ID: wireId(id) }).finish();
-    return this.#ask(this.#subjects.api("lease", "keepalive"), request, options, LEASE_RENEWAL, (payload) =>
+    return this.#sendAlone(this.#subjects.api("lease", "keepalive"), request, options, LEASE_RENEWAL, (payload) =>
       leaseTtl(decodeMessage("LeaseKeepAliveResponse", LeaseKeepAliveResponse, payload)),
     );
   }
@@ -773,7 +774,7 @@ export class QuorateClient implements AsyncDisposable {
       ID: wireId(givenId(id)),
       keys,
     }).finish();
-    return this.#ask(this.#subjects.api("lease", "timetolive"), request, callOptions, READ, (payload) =>
+    return this.#sendAlone(this.#subjects.api("lease", "timetolive"), request, callOptions, READ, (payload) =>
       this.#keys.lease(
         leaseTimeToLive(decodeMessage("LeaseTimeToLiveResponse", LeaseTimeToLiveResponse, payload)),
       ),
@@ -783,7 +784,7 @@ export class QuorateClient implements AsyncDisposable {
   /** Returns the ids of all leases that one member knows. */
   async leases(options: CallOptions = {}): Promise<bigint[]> {
     const request = etcdserverpb.LeaseLeasesRequest.encode({}).finish();
-    return this.#ask(this.#subjects.api("lease", "leases"), request, options, READ, (payload) =>
+    return this.#sendAlone(this.#subjects.api("lease", "leases"), request, options, READ, (payload) =>
       leaseIds(decodeMessage("LeaseLeasesResponse", etcdserverpb.LeaseLeasesResponse, payload)),
     );
   }
@@ -817,7 +818,7 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Reads, decides and writes as if nobody else were there:
+   * Runs a function as a serializable transaction with optimistic concurrency control:
    *
    * ```ts
    * const count = await client.transact(async (tx) => {
@@ -828,7 +829,7 @@ export class QuorateClient implements AsyncDisposable {
    * ```
    *
    * The writes take effect at one revision, if nothing has changed that the function has read. Otherwise the function is called
-   * again, so it should do nothing else that counts. A write whose response is lost is found out about, and happens once.
+   * again, so it should have no other side effects. If a response is lost, the client finds out whether the writes took effect, so they happen once.
    *
    * @returns What the function has returned.
    * @throws {QuorateError} ABORTED: others changed what the function reads until the time or the attempts were used up.
@@ -862,7 +863,7 @@ export class QuorateClient implements AsyncDisposable {
    * Returns the keys of a range that were deleted and don't exist now, with the values that they had. The cost grows with all changes in
    * the store since the last compaction.
    *
-   * @param options `limit` is 10,000 unless told.
+   * @param options The default `limit` is 10,000.
    */
   async deletedKeys(range: Bytes | KeyRange, options: DeletedKeysOptions = {}): Promise<DeletedKeys> {
     CALLS.deletedKeys.check(options);
@@ -881,12 +882,12 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   #historySource(): HistorySource {
-    this.#mustBeOpen();
-    const range: HistorySource["range"] = (wanted, options) => this.range(wanted, options);
+    this.#assertOpen();
+    const range: HistorySource["range"] = (keyRange, options) => this.range(keyRange, options);
     const read: HistorySource["read"] = (options, receiver) => {
-      const past = new PastEvents(options, receiver, { ...this.#watchDependencies(), range });
-      if (!past.isEnded) this.#opened(past);
-      return past;
+      const reader = new PastEvents(options, receiver, { ...this.#watchDependencies(), range });
+      if (!reader.isEnded) this.#trackResource(reader);
+      return reader;
     };
     return { read, range };
   }
@@ -899,9 +900,9 @@ export class QuorateClient implements AsyncDisposable {
       this.#shared.policy.open();
       this.#shared.markers.close();
     }
-    // At once, so that no handler fails because of the closed client while its job is still held.
-    for (const open of [...this.#open]) if (open instanceof WorkerLease) open.end(clientClosed());
-    for (const open of [...this.#open]) await open[Symbol.asyncDispose]();
+    // End the workers' leases first, so that no handler fails because of the closed client while its job is still held.
+    for (const resource of [...this.#openResources]) if (resource instanceof WorkerLease) resource.end(clientClosed());
+    for (const resource of [...this.#openResources]) await resource[Symbol.asyncDispose]();
     // A write that was made before may wait for one of the watches, which have ended now.
     if (this.#root === this) await this.#shared.starting.beforeWrite()?.catch(() => undefined);
     await this.#onClose();
@@ -921,7 +922,7 @@ export class QuorateClient implements AsyncDisposable {
       client: this,
       root: this.#root,
       failure: () => this.#root.#failure,
-      mustBeOpen: () => this.#mustBeOpen(),
+      mustBeOpen: () => this.#assertOpen(),
       keys: this.#keys,
       keySpace: this.#keys,
       expiring: this.#shared.expiring,
@@ -929,7 +930,7 @@ export class QuorateClient implements AsyncDisposable {
       watchKey: (key, options) => this.#root.watch(exactly(key), options),
       turns: this.#shared.turns,
       contention: this.#shared.contention,
-      // A worker has its jobs already, so it doesn't wait behind new work.
+      // A worker has taken its jobs already, so it bypasses admission control and doesn't wait behind new work.
       admission: this.#marginOf === undefined ? this.#shared.policy.admission : undefined,
       clock: this.#clock,
       randomId: this.#randomId,
@@ -941,13 +942,13 @@ export class QuorateClient implements AsyncDisposable {
     return (this.#marginOf ?? this).#closed || this.#root.#closed;
   }
 
-  /** Remembers what has to end with this client, or with the one that has the connection. */
-  #opened(opened: AsyncDisposable): void {
-    this.#open.add(opened);
-    this.#root.#open.add(opened);
+  /** Registers a resource that must be disposed of when this client, or the root client, is closed. */
+  #trackResource(resource: AsyncDisposable): void {
+    this.#openResources.add(resource);
+    this.#root.#openResources.add(resource);
   }
 
-  #mustBeOpen(): void {
+  #assertOpen(): void {
     if (this.#isClosed) throw clientClosed();
   }
 
@@ -985,11 +986,11 @@ export class QuorateClient implements AsyncDisposable {
       randomId: this.#randomId,
       login: this.#shared.login,
       keys: this.#keys,
-      mustBeOpen: () => this.#mustBeOpen(),
+      mustBeOpen: () => this.#assertOpen(),
       failure: () => this.#root.#failure,
-      ended: (ended) => {
-        this.#open.delete(ended);
-        this.#root.#open.delete(ended);
+      ended: (resource) => {
+        this.#openResources.delete(resource);
+        this.#root.#openResources.delete(resource);
       },
     };
   }
@@ -1000,13 +1001,13 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   #putIf(
-    wanted: WriteConditions,
+    request: WriteConditions,
     value: Bytes,
     { guard, ...options }: PutOptions & TimeToLiveOptions & GuardOptions & CallOptions,
   ): Promise<PutResult> {
     const dependencies = { client: this, expiring: this.#shared.expiring };
-    const conditions = { ...wanted, guard: absoluteGuard(guard, this.#keys) };
-    return this.inOrder(wanted.key, options, (ordered) => putIf(conditions, value, ordered, dependencies));
+    const conditions = { ...request, guard: absoluteGuard(guard, this.#keys) };
+    return this.inOrder(request.key, options, (ordered) => putIf(conditions, value, ordered, dependencies));
   }
 
   async #commit(plan: TransactionPlan, options: CallOptions): Promise<TransactionResult> {
@@ -1018,12 +1019,12 @@ export class QuorateClient implements AsyncDisposable {
       transactionResult(this.#keys.answer(decodeMessage("TxnResponse", etcdserverpb.TxnResponse, payload)));
     if (writes(plan))
       return this.#write(
-        { kind: "txn", bytes: this.#marked(bytes) },
+        { kind: "txn", bytes: this.#withMarginFlag(bytes) },
         () => keysWrittenBy(request),
         options,
         decode,
       );
-    this.#mustBeOpen();
+    this.#assertOpen();
     const needsLeader = !isSerializable(plan);
     const waitsFor = needsLeader ? "read index" : "one member";
     return this.#shared.sender.batched(
@@ -1033,7 +1034,7 @@ export class QuorateClient implements AsyncDisposable {
     );
   }
 
-  /** An empty transaction tells the revision, and needs no permission. One member would answer it alone, so it has another inside, which takes it through the log. */
+  /** Reads the store's current revision with an empty transaction, which needs no permission. A member would serve that locally, so it contains a nested one, which sends it through the Raft log. */
   #readRevision(): Promise<number> {
     const bytes = etcdserverpb.TxnRequest.encode({ success: [{ requestTxn: {} }] }).finish();
     const decode = (payload: Uint8Array): number => headerOf(payload).revision;
@@ -1041,14 +1042,14 @@ export class QuorateClient implements AsyncDisposable {
     return this.#shared.sender.batched({ kind: "txn", bytes }, call, {});
   }
 
-  /** Sends a write in the batch of this turn. */
+  /** Sends a write in a batch with the other calls of this event loop turn. */
   #write<T>(
     request: BatchCall,
     written: () => readonly WrittenKeys[],
     options: CallOptions,
     decode: (payload: Uint8Array) => T,
   ): Promise<T> {
-    this.#mustBeOpen();
+    this.#assertOpen();
     return this.#shared.sender.batched(
       request,
       { writes: true, decode, waitsFor: "log", needsLeader: true, written },
@@ -1058,11 +1059,11 @@ export class QuorateClient implements AsyncDisposable {
 
   #sendTo(service: "auth" | "maintenance"): SendAuth {
     return (method, request, options, isWrite, decode) =>
-      this.#ask(this.#subjects.api(service, method), request, options, { writes: isWrite }, decode);
+      this.#sendAlone(this.#subjects.api(service, method), request, options, { writes: isWrite }, decode);
   }
 
   /** Sends a call in a message of its own. */
-  async #ask<T>(
+  async #sendAlone<T>(
     subject: string,
     request: Uint8Array,
     options: CallOptions,
@@ -1070,12 +1071,12 @@ export class QuorateClient implements AsyncDisposable {
     decode: (payload: Uint8Array) => T,
   ): Promise<T> {
     PLAIN_CALL.check(options);
-    this.#mustBeOpen();
+    this.#assertOpen();
     return this.#shared.sender.single(subject, request, { ...kind, decode }, options);
   }
 
-  /** Returns this client for the writes that are needed to work off a queue. They go on while the store is full. */
-  #withMargin(outlastsClose = false): QuorateClient {
+  /** Returns a view of this client whose writes may exceed the space quota, so that workers can drain a queue while the store is full. */
+  #withQuotaMargin(outlastsClose = false): QuorateClient {
     const namespace = { root: this.#root, keys: this.#keys, marginOf: this, outlastsClose };
     return new QuorateClient(this.#options, this.#dependencies, undefined, namespace);
   }
@@ -1085,7 +1086,7 @@ export class QuorateClient implements AsyncDisposable {
     if (this.#dependencies.changesSharedLeases !== true) refuseSharedLease(checked, verb);
   }
 
-  #marked(request: Uint8Array): Uint8Array {
+  #withMarginFlag(request: Uint8Array): Uint8Array {
     return this.#marginOf === undefined ? request : withMarginMark(request);
   }
 
@@ -1093,7 +1094,7 @@ export class QuorateClient implements AsyncDisposable {
     const spans = new ClientSpans(this.#options);
     const login = this.#newLogin(spans);
     const { choice, staysWithoutLeader = false } = this.#dependencies;
-    const { name, pendingCallsMax = PENDING_CALLS_MAX } = this.#options;
+    const { name, pendingCallsMax = DEFAULT_PENDING_CALLS_MAX } = this.#options;
     const options = {
       subjects: this.#subjects,
       timeoutMs: this.#timeoutMs,
@@ -1113,7 +1114,7 @@ export class QuorateClient implements AsyncDisposable {
       store,
       sender: this.#newSender(options, { login, spans, policy, store }),
       markers: new Markers(
-        () => this.#withMargin(),
+        () => this.#withQuotaMargin(),
         this.#clock,
         () => login?.user,
         (task) => spans.inBackground(task),
@@ -1162,7 +1163,7 @@ export class QuorateClient implements AsyncDisposable {
       policy,
       answered: (response) => (store.last = tryDecode(headerOf, response)),
       // Queues release their jobs while the client is being closed.
-      isClosed: () => this.#closed && ![...this.#open].some((open) => open instanceof LooseEnds),
+      isClosed: () => this.#closed && ![...this.#openResources].some((open) => open instanceof LooseEnds),
       beforeWrite: () => this.#shared.starting.beforeWrite(),
     });
   }

@@ -1,10 +1,10 @@
-/** A program that makes ever new mistakes must not fill the memory or its log. */
+/** The most distinct warnings per process. A program that keeps making new mistakes must not fill the memory or its log. */
 const WARNINGS_MAX = 256;
-const given = new Set<string>();
+const emittedWarnings = new Set<string>();
 
-/** Gives the process a warning, unless it has had the same one. */
+/** Emits a process warning, unless the same message was emitted before. */
 export function warnOnce(code: `QUORATE_${string}`, message: string): void {
-  if (given.has(message) || given.size >= WARNINGS_MAX) return;
-  given.add(message);
+  if (emittedWarnings.has(message) || emittedWarnings.size >= WARNINGS_MAX) return;
+  emittedWarnings.add(message);
   process.emitWarning(message, { code });
 }

@@ -65,10 +65,10 @@ export class InformerBench {
   /** Returns the next event as text: `+/a=1@2`, `~/a=1>2@3`, `-/a=2@4`, `!/a=2@5`, or `end`. */
   async next<T>(events: InformerEvents<T>): Promise<string> {
     const { value } = await this.settled(events.next());
-    return value === undefined ? "end" : shortly(value);
+    return value === undefined ? "end" : formatEvent(value);
   }
 
-  /** Returns all events that wait now. */
+  /** Returns the next `count` events as text. */
   async nextOnes<T>(events: InformerEvents<T>, count: number): Promise<string[]> {
     const received: string[] = [];
     while (received.length < count) received.push(await this.next(events));
@@ -81,7 +81,7 @@ async function promisesSettled(): Promise<void> {
   for (let turn = 0; turn < 12; turn += 1) await Promise.resolve();
 }
 
-function shortly<T>(event: InformerEvent<T>): string {
+function formatEvent<T>(event: InformerEvent<T>): string {
   const { keyText, revision } = event;
   const old = "old" in event && event.old !== undefined ? String(event.old.value) : "";
   switch (event.type) {

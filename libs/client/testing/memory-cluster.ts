@@ -47,17 +47,17 @@ export interface MemoryClusterDependencies {
  * a fan-out. It has no log and no members, so calls take effect and are answered at once.
  */
 export class MemoryCluster {
-  /** The number of next batches that take effect but get no response. */
+  /** How many of the next batches take effect but get no response. */
   unanswered = 0;
-  /** The number of next batches that arrive only with `deliverLate`. */
+  /** How many of the next batches are delayed until `deliverLate` is called. */
   late = 0;
   /** Whether more writes and a compaction follow each batch. */
   compactsAfterBatch = false;
-  /** Whether all writes in batches are refused, as beyond the margin of a full store. */
+  /** Whether all writes in batches are rejected, as in a store that has also used up the headroom beyond its quota. */
   isFull = false;
   /** Larger writes are refused. */
   requestBytesMax = Infinity;
-  /** False: the mark of a request for jobs is ignored, as by a member of 0.4.0. */
+  /** If false, a request for job offers is served as an ordinary range, as by a member of 0.4.0. */
   offersJobs = true;
   /** The number of batches that have arrived. */
   batches = 0;
@@ -71,7 +71,7 @@ export class MemoryCluster {
   readonly #encoder = new ResponseEncoder({ clusterId: 1n, memberId: 2n });
   readonly fanout: ScriptedFanout;
   readonly #expiries = new Map<bigint, { readonly ttlSeconds: number; timer: Timer }>();
-  readonly #late: BatchCall[][] = [];
+  readonly #delayedBatches: BatchCall[][] = [];
   #leaseIds = 0xa0n;
 
   constructor(private readonly dependencies: MemoryClusterDependencies) {
@@ -93,9 +93,9 @@ export class MemoryCluster {
   /** All keys, in order. */
   get keys(): string[] {
     const everything = etcdserverpb.RangeRequest.encode({ key: ZERO, rangeEnd: ZERO }).finish();
-    const found = this.#machine.read(decodeRead({ kind: "range", bytes: everything }));
-    return found.ok && found.kind === "range"
-      ? found.response.kvs.map(({ key }) => Buffer.from(key).toString())
+    const result = this.#machine.read(decodeRead({ kind: "range", bytes: everything }));
+    return result.ok && result.kind === "range"
+      ? result.response.kvs.map(({ key }) => Buffer.from(key).toString())
       : [];
   }
 
@@ -111,7 +111,7 @@ export class MemoryCluster {
 
   /** Applies the late batches. Nobody waits for their responses any more. */
   deliverLate(): void {
-    for (const call of this.#late.splice(0).flat()) this.#call(call);
+    for (const call of this.#delayedBatches.splice(0).flat()) this.#call(call);
   }
 
   #batch({ payload, reply }: InboundMessage): void {
@@ -120,7 +120,7 @@ export class MemoryCluster {
     this.batches += 1;
     if (this.late > 0) {
       this.late -= 1;
-      this.#late.push(calls);
+      this.#delayedBatches.push(calls);
       return;
     }
     const answers = calls.map((call) => this.#call(call));
@@ -131,15 +131,15 @@ export class MemoryCluster {
 
   #call({ kind, bytes }: BatchCall): BatchAnswer {
     if (kind === "range") {
-      const found = this.#offered(bytes) ?? this.#machine.read(decodeRead({ kind, bytes }));
-      if (!found.ok || found.kind !== "range") return { ok: false, ...REFUSED };
-      return { ok: true, bytes: this.#encoder.range(found.response, TERM) };
+      const result = this.#serveOffers(bytes) ?? this.#machine.read(decodeRead({ kind, bytes }));
+      if (!result.ok || result.kind !== "range") return { ok: false, ...REFUSED };
+      return { ok: true, bytes: this.#encoder.range(result.response, TERM) };
     }
     const command = decodeCommand({ kind, bytes });
     if (command.kind === "txn" && isReadOnlyTxn(command.request)) {
-      const found = this.#machine.read(decodeRead({ kind: "txn", bytes }));
-      if (!found.ok || found.kind !== "txn") return { ok: false, ...REFUSED };
-      return { ok: true, bytes: this.#encoder.txn(found.response, TERM) };
+      const result = this.#machine.read(decodeRead({ kind: "txn", bytes }));
+      if (!result.ok || result.kind !== "txn") return { ok: false, ...REFUSED };
+      return { ok: true, bytes: this.#encoder.txn(result.response, TERM) };
     }
     if (bytes.length > this.requestBytesMax) return { ok: false, ...TOO_LARGE };
     if (this.isFull) return { ok: false, ...NO_SPACE };
@@ -162,17 +162,17 @@ export class MemoryCluster {
     }
   }
 
-  #offered(bytes: Uint8Array): ReadOutcome | undefined {
-    const asked = offerRequestOf(bytes);
-    if (asked === undefined || !this.offersJobs) return undefined;
+  #serveOffers(bytes: Uint8Array): ReadOutcome | undefined {
+    const offerRequest = offerRequestOf(bytes);
+    if (offerRequest === undefined || !this.offersJobs) return undefined;
     const budget = { bytes: Infinity, rows: Infinity };
-    const at = { store: this.#machine, budget, now: this.dependencies.clock.now() };
-    return this.#offers.answer({ kind: "slice", request: decodeRangeRequest(bytes) }, asked, at);
+    const context = { store: this.#machine, budget, now: this.dependencies.clock.now() };
+    return this.#offers.answer({ kind: "slice", request: decodeRangeRequest(bytes) }, offerRequest, context);
   }
 
   #compact(): void {
     const bytes = etcdserverpb.PutRequest.encode({ key: Buffer.from("zzz") }).finish();
-    for (let more = 0; more < 2; more += 1) this.#apply(decodeCommand({ kind: "put", bytes }));
+    for (let count = 0; count < 2; count += 1) this.#apply(decodeCommand({ kind: "put", bytes }));
     const revision = this.#machine.position.revision;
     this.#apply({ kind: "compact", request: { revision, physical: false } });
     this.fanout.hub.compacted(revision);
@@ -189,18 +189,18 @@ export class MemoryCluster {
     const { revision, compactRevision } = this.#machine.position;
     for (const { kind, kv } of events) if (kind === "delete") this.view.deleted.add(binaryString(kv.key));
     const head = { prevRevision, revision, compactRevision, term: TERM, authVersion: 2, bare: false };
-    const fed = events.map((event) => ({ event, prevKv: this.#before(event) }));
+    const feedEvents = events.map((event) => ({ event, prevKv: this.#previousVersion(event) }));
     this.fanout.hub.feed(
-      decodeFeedBatch(encodeFeedBatch(head as Parameters<typeof encodeFeedBatch>[0], fed)),
+      decodeFeedBatch(encodeFeedBatch(head as Parameters<typeof encodeFeedBatch>[0], feedEvents)),
     );
     this.fanout.flush();
     return outcomes[0]![0]!;
   }
 
-  #before({ main, kv: { key } }: Event): KeyValue | undefined {
+  #previousVersion({ main, kv: { key } }: Event): KeyValue | undefined {
     const bytes = etcdserverpb.RangeRequest.encode({ key, revision: main - 1 }).finish();
-    const found = this.#machine.read(decodeRead({ kind: "range", bytes }));
-    return found.ok && found.kind === "range" ? found.response.kvs[0] : undefined;
+    const result = this.#machine.read(decodeRead({ kind: "range", bytes }));
+    return result.ok && result.kind === "range" ? result.response.kvs[0] : undefined;
   }
 
   #serve(method: string, answer: (payload: Uint8Array) => Uint8Array | undefined): void {

@@ -13,33 +13,33 @@ const NO_LEADER = serviceErrorHeaders({ code: 14, message: "etcdserver: no leade
 /** A member with a broker of its own. It passes calls on to the store, as far as its state allows. */
 export class BenchMember {
   readonly network: MemoryNetwork;
-  /** "stalled": it has lost the quorum, and doesn't know yet. Without a leader, it keeps the calls that it doesn't refuse. */
+  /** "stalled" means that the member has lost the quorum and doesn't know yet. Without a leader, it queues the calls that it doesn't reject. */
   state: "serving" | "stalled" | "leaderless" = "serving";
   /** The time that each call of a batch takes. Batches are served one after the other. */
   callMs = 0;
   /** The calls in batches, and the other requests, that have arrived. */
   calls = 0;
-  /** Those that it had not answered at one time. */
+  /** The most calls that were waiting for a response at one time. */
   callsInFlightMax = 0;
   #callsInFlight = 0;
   #busyUntil = 0;
-  #kept: (() => void)[] = [];
-  readonly #front: Transport;
+  #queued: (() => void)[] = [];
+  readonly #clientSide: Transport;
 
   constructor(
     private readonly store: Transport,
     private readonly time: VirtualTime,
   ) {
     this.network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
-    this.#front = this.network.connect("member");
+    this.#clientSide = this.network.connect("member");
     for (const service of ["kv", "lease"] as const)
-      this.#front.subscribe(SUBJECTS.api(service, "*"), (message) => this.#receive(message));
+      this.#clientSide.subscribe(SUBJECTS.api(service, "*"), (message) => this.#receive(message));
   }
 
-  /** Serves again, also the calls that it has kept. */
+  /** Serves again, starting with the queued calls. */
   recover(): void {
     this.state = "serving";
-    for (const serve of this.#kept.splice(0)) serve();
+    for (const serve of this.#queued.splice(0)) serve();
   }
 
   #receive({ subject, payload: borrowed, reply, headers }: InboundMessage): void {
@@ -48,23 +48,23 @@ export class BenchMember {
     const calls = isBatch ? decodeBatchRequest(payload).length : 1;
     this.calls += calls;
     if (this.state === "leaderless" && headers?.["hasleader"] === "true")
-      return void this.#front.publish(reply!, EMPTY_BYTES, { headers: NO_LEADER });
+      return void this.#clientSide.publish(reply!, EMPTY_BYTES, { headers: NO_LEADER });
     this.#callsInFlight += calls;
     this.callsInFlightMax = Math.max(this.callsInFlightMax, this.#callsInFlight);
-    const pass = (): void =>
+    const forward = (): void =>
       this.store.request(subject, payload, { timeoutMs: 1000 }, (result) => {
         this.#callsInFlight -= calls;
         if (result.kind === "answer")
-          this.#front.publish(reply!, result.payload, { headers: result.headers });
+          this.#clientSide.publish(reply!, result.payload, { headers: result.headers });
       });
     const serve = (): void => {
       const now = this.time.now();
-      if (!isBatch || this.callMs === 0) return pass();
+      if (!isBatch || this.callMs === 0) return forward();
       this.#busyUntil = Math.max(now, this.#busyUntil) + calls * this.callMs;
-      this.time.setTimer(this.#busyUntil - now, pass);
+      this.time.setTimer(this.#busyUntil - now, forward);
     };
     if (this.state === "serving") serve();
-    else this.#kept.push(serve);
+    else this.#queued.push(serve);
   }
 }
 
@@ -88,7 +88,7 @@ export class PolicyBench {
     const newMember = (): BenchMember => new BenchMember(inner.connect("member"), time);
     this.members = [newMember(), ...Array.from({ length: memberCount - 1 }, newMember)];
     const brokers = {
-      addresses: () => this.members.map((_, at) => `${at}`),
+      addresses: () => this.members.map((_, index) => `${index}`),
       dial: (address: string, isOtherWanted: boolean) =>
         new Promise<BrokerConnection>((resolve) => {
           if (isOtherWanted && address === this.choice.current.transport.broker?.()?.address)
@@ -128,10 +128,10 @@ export class PolicyBench {
     return promise;
   }
 
-  #connect(at: number): BrokerConnection {
-    const member = this.members[at]!;
+  #connect(index: number): BrokerConnection {
+    const member = this.members[index]!;
     if (this.unreachable.has(member)) throw new Error("no answer");
-    const broker = () => ({ name: `broker-${at}`, version: "", address: `${at}` });
+    const broker = () => ({ name: `broker-${index}`, version: "", address: `${index}` });
     const transport = Object.assign(member.network.connect("client"), { broker });
     this.connections.push(transport);
     return { transport, checks: transport, isPrivate: () => true };

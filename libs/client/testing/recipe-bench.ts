@@ -45,7 +45,7 @@ export class RecipeBench {
     const done = (): void => void (isDone = true);
     promise.then(done, done);
     for (let turn = 0; turn < 60_000 && !isDone; turn += 1) {
-      await turnOfPromises(this.promiseTurns);
+      await flushMicrotasks(this.promiseTurns);
       if (!isDone) this.time.advance(1);
     }
     if (!isDone) throw new Error("It has not settled within a minute");
@@ -54,13 +54,13 @@ export class RecipeBench {
 
   async pass(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += 1) {
-      await turnOfPromises(this.promiseTurns);
+      await flushMicrotasks(this.promiseTurns);
       this.time.advance(1);
     }
   }
 }
 
 /** Lets chains of promises run until they wait for a timer. */
-async function turnOfPromises(turns: number): Promise<void> {
+async function flushMicrotasks(turns: number): Promise<void> {
   for (let turn = 0; turn < turns; turn += 1) await Promise.resolve();
 }

@@ -26,13 +26,13 @@ export class ScriptedFanout {
   answersOpen = true;
   /** Whether deliveries wait for the next put. */
   deliversLate = false;
-  /** Returns etcd's text if the sender of a request with this token is refused. */
+  /** Returns etcd's error text if a request with this token must be rejected. */
   refusalOf: (token: string | undefined) => string | undefined = () => undefined;
   /** The version of the users and roles in deliveries. */
   authVersion = 0;
   /** Which store the deliveries name. */
   lineage: Pick<WatchOrigin, "clusterId" | "lineageMark"> = { clusterId: 1n };
-  /** Whether deliveries say that it reaches no leader. */
+  /** Whether deliveries report that the fan-out reaches no leader. */
   isCutOff = false;
   /** The number of control messages from subscribers. */
   controls = 0;

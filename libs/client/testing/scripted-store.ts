@@ -173,28 +173,28 @@ export class ScriptedStore {
   #range(bytes: Uint8Array): BatchAnswer {
     const request = decodeMessage("RangeRequest", etcdserverpb.RangeRequest, bytes);
     const { key, rangeEnd } = request;
-    const asked = { revision: saturatingNumber(request.revision), limit: saturatingNumber(request.limit) };
-    invariant(asked.revision <= this.revision, "no range of the future is asked for");
-    this.ranges.push(asked);
-    if (asked.revision > 0 && asked.revision < this.compactRevision) {
+    const requested = { revision: saturatingNumber(request.revision), limit: saturatingNumber(request.limit) };
+    invariant(requested.revision <= this.revision, "no range of the future is asked for");
+    this.ranges.push(requested);
+    if (requested.revision > 0 && requested.revision < this.compactRevision) {
       this.refused += 1;
       const message = "etcdserver: mvcc: required revision has been compacted";
       return { ok: false, code: OUT_OF_RANGE, message, unknownOutcome: false };
     }
     const start = binaryString(key);
     const end = binaryString(rangeEnd ?? EMPTY_BYTES);
-    const found = [...this.at(asked.revision > 0 ? asked.revision : this.revision)].filter(
+    const matches = [...this.at(requested.revision > 0 ? requested.revision : this.revision)].filter(
       ([name]) => name >= start && (end === "\0" || name < end),
     );
-    const kvs = found
-      .slice(0, asked.limit > 0 ? asked.limit : found.length)
+    const kvs = matches
+      .slice(0, requested.limit > 0 ? requested.limit : matches.length)
       .map(([name, version]) => ({ ...version, key: utf8(name), value: utf8(version.value) }));
     this.#lastRangeKeys = kvs.length;
     const answer = etcdserverpb.RangeResponse.encode({
       header: { revision: this.revision },
       kvs,
-      count: found.length,
-      more: kvs.length < found.length,
+      count: matches.length,
+      more: kvs.length < matches.length,
     }).finish();
     this.afterRange?.();
     return { ok: true, bytes: answer };

@@ -7,7 +7,7 @@ import { concatBytes } from "@quorate/base";
 import { AFTER_DIGITS, bytesOf, type QueueLayout } from "./queue-layout";
 import type { KeyRange, ReadRanges, StoredKey } from "./queue-store";
 
-/** A range of so many jobs is read instead of halved. */
+/** A range with at most this many jobs is read, and not halved again. */
 const PAGE_JOBS = 256;
 const PARTS = ["jobs", "ready", "taken"] as const;
 
@@ -25,7 +25,7 @@ export function abandonedJobs(
   layout: QueueLayout,
   read: ReadRanges,
 ): AsyncGenerator<readonly StoredKey[], void> {
-  const idAt = bytesOf(layout.of("jobs")).length;
+  const idOffset = bytesOf(layout.of("jobs")).length;
 
   async function* search(start: Uint8Array, end?: Uint8Array): AsyncGenerator<readonly StoredKey[], void> {
     const ranges = PARTS.map((part): KeyRange => {
@@ -38,20 +38,20 @@ export function abandonedJobs(
     ]);
     if (jobs!.count <= ready!.count + taken!.count) return;
     if (jobs!.count <= PAGE_JOBS) {
-      yield await abandonedIn(ranges);
+      yield await readAbandoned(ranges);
       return;
     }
-    const [first, last] = ends.map(({ keyValues }) => keyValues[0]!.key.subarray(idAt));
-    const middle = middleOf(first!, last!);
+    const [first, last] = ends.map(({ keyValues }) => keyValues[0]!.key.subarray(idOffset));
+    const middle = midpointId(first!, last!);
     yield* search(start, middle);
     yield* search(middle, end);
   }
 
-  async function abandonedIn(ranges: readonly KeyRange[]): Promise<StoredKey[]> {
+  async function readAbandoned(ranges: readonly KeyRange[]): Promise<StoredKey[]> {
     const [jobs, ...states] = await read(ranges.map((range) => ({ ...range, keysOnly: true })));
     const keys = states.flatMap(({ keyValues }) => keyValues);
-    const placed = new Set(keys.map((key) => layout.idOf("ready", key) ?? layout.idOf("taken", key)));
-    return jobs!.keyValues.filter((job) => !placed.has(layout.idOf("jobs", job)));
+    const readyOrTaken = new Set(keys.map((key) => layout.idOf("ready", key) ?? layout.idOf("taken", key)));
+    return jobs!.keyValues.filter((job) => !readyOrTaken.has(layout.idOf("jobs", job)));
   }
 
   const last = hasNested && (to === undefined || to > AFTER_DIGITS) ? AFTER_DIGITS : to;
@@ -59,7 +59,7 @@ export function abandonedJobs(
 }
 
 /** Returns an id that is above `first`, and not above `last`. */
-function middleOf(first: Uint8Array, last: Uint8Array): Uint8Array {
-  const at = last.findIndex((byte, place) => byte !== first[place]);
-  return Uint8Array.of(...last.subarray(0, at), Math.ceil(((first[at] ?? -1) + last[at]!) / 2));
+function midpointId(first: Uint8Array, last: Uint8Array): Uint8Array {
+  const firstDifference = last.findIndex((byte, index) => byte !== first[index]);
+  return Uint8Array.of(...last.subarray(0, firstDifference), Math.ceil(((first[firstDifference] ?? -1) + last[firstDifference]!) / 2));
 }

@@ -26,8 +26,8 @@ export class JobFinder {
   ) {}
 
   /** Reads the job's keys in the transaction, which then depends on them. @returns `undefined` if no job has the id. */
-  async find(tx: JobTransaction, givenId: string, choice: JobChoice): Promise<StoredJobKeys | undefined> {
-    const id = await this.#storedIdOf(tx, givenId, choice);
+  async find(tx: JobTransaction, publicId: string, choice: JobChoice): Promise<StoredJobKeys | undefined> {
+    const id = await this.#resolveStoredId(tx, publicId, choice);
     if (id === undefined) return undefined;
     const entries = JOB_PARTS.map(async (part) => [part, await tx.get(this.layout.of(part, id))]);
     const keys = Object.fromEntries(await Promise.all(entries)) as JobKeys;
@@ -43,18 +43,18 @@ export class JobFinder {
       ?.keyText;
   }
 
-  /** By default a span tells only this part of a chosen id. */
-  async #withMadePart(made: string): Promise<string | undefined> {
+  /** Finds the stored id of a job by its generated part, which is all that a span shows of a chosen id by default. */
+  async #findByGeneratedId(generatedId: string): Promise<string | undefined> {
     const { layout, store } = this;
     const parts = ["jobs", "dead"] as const;
-    const ranges = parts.map((part) => layout.between(part, `${made}~`, `${made}\x7f`));
-    const { found } = await store.read(ranges.map((range) => ({ ...range, limit: 1, keysOnly: true })));
-    const [key] = found.flatMap(({ keyValues }) => keyValues);
+    const ranges = parts.map((part) => layout.between(part, `${generatedId}~`, `${generatedId}\x7f`));
+    const { found: results } = await store.read(ranges.map((range) => ({ ...range, limit: 1, keysOnly: true })));
+    const [key] = results.flatMap(({ keyValues }) => keyValues);
     return key && (layout.idOf("jobs", key) ?? layout.idOf("dead", key));
   }
 
-  /** A name leads to only one job, so the others are searched. */
-  async #storedIdOf(tx: JobTransaction, id: string, choice: JobChoice): Promise<string | undefined> {
+  /** Resolves an application's id to the id in the job's keys. The key in `names` points to only one job, so older ones are searched. */
+  async #resolveStoredId(tx: JobTransaction, id: string, choice: JobChoice): Promise<string | undefined> {
     const { layout, store } = this;
     const [job, dead, name, remembered] = await Promise.all([
       tx.get(layout.of("jobs", id)),
@@ -63,22 +63,22 @@ export class JobFinder {
       tx.get(layout.of("ids", id)),
     ]);
     if ((job ?? dead) !== undefined) return id;
-    const traced = isMadePart(id) && name === undefined ? await this.#withMadePart(id) : undefined;
-    if (traced !== undefined) return traced;
+    const byGeneratedId = isMadePart(id) && name === undefined ? await this.#findByGeneratedId(id) : undefined;
+    if (byGeneratedId !== undefined) return byGeneratedId;
     const hasId = (storedId: string): boolean => chosenPartOf(storedId) === escapedId(id);
     if (choice === "newest") {
       // A worker may have deleted the name when it finished an older job with the same id.
       if (!isOfUnnamedJob(remembered, name)) return (name ?? remembered)?.text || undefined;
       const jobs = await jobsAddedWith(remembered!, layout, store);
-      const found = jobs.map((key) => layout.idOf("jobs", key)!).find(hasId);
-      if (found !== undefined) return found;
+      const matchingId = jobs.map((key) => layout.idOf("jobs", key)!).find(hasId);
+      if (matchingId !== undefined) return matchingId;
     }
-    for (let rest = layout.all("dead"); ;) {
-      const { found } = await store.read([{ ...rest, limit: DEAD_PAGE_KEYS, keysOnly: true }]);
-      const { keyValues } = found[0]!;
+    for (let remainingRange = layout.all("dead"); ;) {
+      const { found: results } = await store.read([{ ...remainingRange, limit: DEAD_PAGE_KEYS, keysOnly: true }]);
+      const { keyValues } = results[0]!;
       const storedId = keyValues.map((key) => layout.idOf("dead", key)!).find(hasId);
       if (storedId !== undefined || keyValues.length < DEAD_PAGE_KEYS) return storedId;
-      rest = { ...rest, start: successorOf(keyValues.at(-1)!.key) };
+      remainingRange = { ...remainingRange, start: successorOf(keyValues.at(-1)!.key) };
     }
   }
 }

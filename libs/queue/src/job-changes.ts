@@ -20,23 +20,23 @@ export class JobChanges {
     private readonly dependencies: ChangeDependencies,
   ) {}
 
-  /** Also frees the job's id, so that the application can add it again, unless another live job has that id. */
+  /** Deletes a job. That also frees its id for another `add`, unless another live job has the same id. */
   async cancel(tx: JobTransaction, job: StoredJobKeys): Promise<boolean> {
     if (stateOf(job) === "running") return false;
     const { layout } = this;
     deleteAll(tx, [...JOB_PARTS.map((part) => job[part]), job.delayed]);
     const name = layout.nameOf(job.id);
     if (name === undefined) return true;
-    const [named, remembered] = await Promise.all([
+    const [nameKey, idKey] = await Promise.all([
       tx.get(name),
       tx.get(layout.of("ids", shownIdOf(job.id))),
     ]);
-    if (named !== undefined && named.text !== job.id) return true;
-    const after = job.jobs && excusedOf(job.jobs, job.excused).after;
-    if (after !== undefined && (await tx.get(layout.of("jobs", after))) !== undefined) tx.put(name, after);
+    if (nameKey !== undefined && nameKey.text !== job.id) return true;
+    const predecessorId = job.jobs && excusedOf(job.jobs, job.excused).after;
+    if (predecessorId !== undefined && (await tx.get(layout.of("jobs", predecessorId))) !== undefined) tx.put(name, predecessorId);
     else tx.delete(name);
-    if (remembered !== undefined && (remembered.text === job.id || isWithoutValue(remembered)))
-      tx.delete(remembered.keyText);
+    if (idKey !== undefined && (idKey.text === job.id || isWithoutValue(idKey)))
+      tx.delete(idKey.keyText);
     return true;
   }
 
@@ -56,7 +56,7 @@ export class JobChanges {
     const { id, ready, taken, dead, causes, excused } = job;
     if (dead === undefined) return false;
     const name = this.layout.nameOf(id);
-    // A newer job with the same id keeps the name.
+    // The key in `names` keeps pointing to a newer job with the same id.
     if (name !== undefined && !(await this.leadsToLiveJob(tx, await tx.get(name)))) tx.put(name, id);
     deleteAll(tx, [dead, causes, excused]);
     if (!isCopied(job)) tx.put(this.layout.of("jobs", id), dead.value);
@@ -66,18 +66,22 @@ export class JobChanges {
     return true;
   }
 
-  /** A name stays when its job dies, and a worker in another language may leave it behind. */
+  /** Returns whether a key in `names` points to a job that exists. The key stays when its job dies, and a worker in another language may leave it behind. */
   async leadsToLiveJob(tx: JobTransaction, name: StoredKey | undefined): Promise<boolean> {
     return name !== undefined && (await tx.get(this.layout.of("jobs", name.text))) !== undefined;
   }
 
-  /** Makes a job ready or delayed. @param mark The value of its key in `ready`. */
-  letWait(tx: JobTransaction, id: string, delayMs: number, mark: string): void {
+  /**
+   * Makes a job ready or delayed.
+   *
+   * @param readyValue The value of its key in `ready`.
+   */
+  letWait(tx: JobTransaction, id: string, delayMs: number, readyValue: string): void {
     const { layout } = this;
-    if (delayMs <= 0) return tx.put(layout.of("ready", id), mark);
+    if (delayMs <= 0) return tx.put(layout.of("ready", id), readyValue);
     const time = timeText(this.dependencies.wallClock() + delayMs);
     tx.put(layout.of("taken", id), time);
-    tx.put(layout.delayedUntil(time, id), mark);
+    tx.put(layout.delayedUntil(time, id), readyValue);
   }
 }
 

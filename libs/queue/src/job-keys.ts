@@ -1,4 +1,4 @@
-// What the keys of one job hold.
+// The formats of the values in one job's keys.
 import type { StoredKey } from "./queue-store";
 
 /** The parts whose keys tell the state of a job. */
@@ -14,15 +14,15 @@ export interface Cause {
   readonly stack?: string | undefined;
   readonly time: string;
   readonly attempts: number;
-  /** Set if the job has run out of attempts. A worker that was cut off may still excuse one of them. */
+  /** Set if the job has run out of attempts. A partitioned worker may still excuse one of them, which revives the job. */
   readonly excused?: Excused;
   /** The trace context of the `add`. */
   readonly traceparent?: string | undefined;
 }
 
-/** The takes of a job that don't count as attempts, because the job was not to blame for their end. */
+/** The *excused* takes of a job: those that don't count as attempts, because the job was not to blame for their end. */
 export interface Excused {
-  /** Below 0 if the job was written anew, and keeps attempts from before. */
+  /** The number of excused takes. It is negative if the job's key was recreated, to keep the attempts from before. */
   readonly takes: number;
   /** The revisions of the last of these takes, so that none is excused twice. */
   readonly revisions: readonly number[];
@@ -30,7 +30,7 @@ export interface Excused {
   readonly since: number;
   /** Set once a take was excused because its client was closed. */
   readonly wasClosed?: true | undefined;
-  /** The trace context of the `add`, once the job was the suspect of a crash. */
+  /** The trace context of the `add`, stored here once the job was suspected of crashing a worker. */
   readonly traceparent?: string | undefined;
   /** The job with the same chosen id that was running when this one was added. This one begins when that is finished or dead. */
   readonly after?: string | undefined;
@@ -39,13 +39,13 @@ export interface Excused {
 /** Returns whether a job is between the two transactions that move a large payload. Another producer may also have used a dead job's key again. */
 export function isCopied({ jobs, dead }: JobKeys): boolean {
   if (jobs === undefined || jobs.value.length !== dead?.value.length) return false;
-  return jobs.value.every((byte, at) => byte === dead.value[at]);
+  return jobs.value.every((byte, index) => byte === dead.value[index]);
 }
 
-/** Reads a job's key in `excused`. That key may be left from before the job was written anew, so an older key doesn't count. */
+/** Parses a job's key in `excused`. A key that is older than the job is a leftover, and is ignored. */
 export function excusedOf(job: StoredKey, excused: StoredKey | undefined): Excused {
   const { takes, revisions, since, wasClosed, traceparent, after } =
-    excused && excused.modRevision >= job.createRevision ? fieldsOf<Excused>(excused) : {};
+    excused && excused.modRevision >= job.createRevision ? parseFields<Excused>(excused) : {};
   return {
     takes: Number.isSafeInteger(takes) ? takes! : 0,
     revisions: Array.isArray(revisions) ? revisions : [],
@@ -56,19 +56,19 @@ export function excusedOf(job: StoredKey, excused: StoredKey | undefined): Excus
   };
 }
 
-/** Returns the takes of a job that count, given its keys in `jobs` and `excused`. */
+/** Returns the number of takes that count as attempts, given the job's keys in `jobs` and `excused`. */
 export function attemptsOf(job: StoredKey, excused: StoredKey | undefined): number {
   return Math.max(0, job.version - 1 - excusedOf(job, excused).takes);
 }
 
 /** Reads a job's key in `causes`. That key may be left from a former death of the job, so it must have the revision of `dead`. */
 export function causeOf(dead: StoredKey, cause: StoredKey | undefined): Cause | undefined {
-  const fields = cause?.modRevision === dead.modRevision ? fieldsOf<Cause>(cause) : {};
+  const fields = cause?.modRevision === dead.modRevision ? parseFields<Cause>(cause) : {};
   return fields.reason === undefined ? undefined : (fields as Cause);
 }
 
-/** A key that somebody has overwritten must not stop the workers of the whole queue. */
-function fieldsOf<Fields>(key: StoredKey): Partial<Fields> {
+/** Parses a JSON value, and returns no fields if it is invalid: a key that somebody has overwritten must not stop the workers of the whole queue. */
+function parseFields<Fields>(key: StoredKey): Partial<Fields> {
   try {
     return { ...(JSON.parse(key.text) as Fields) };
   } catch {

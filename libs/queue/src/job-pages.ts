@@ -8,11 +8,11 @@ import { AFTER_DIGITS, bytesOf, type QueueLayout } from "./queue-layout";
 import type { QueueStore, ReadRanges, StoredKey } from "./queue-store";
 
 export const PAGE_JOBS_MAX = 1000;
-const PAGE_JOBS = 100;
+const DEFAULT_PAGE_JOBS = 100;
 /** A page ends with the job that takes its payloads above this size. */
 const PAGE_BYTES = 4 * 1024 * 1024;
-/** One transaction reads so many jobs, with two operations for each. */
-const READ_JOBS = 32;
+/** The most jobs that one transaction reads, with two operations for each. */
+const JOBS_PER_READ = 32;
 /** The most keys that a search for running jobs reads at once, at each end. */
 const SCAN_KEYS = 2000;
 
@@ -32,7 +32,7 @@ export interface RecordPage {
 /** A job that belongs to a list. */
 interface Entry {
   readonly id: string;
-  /** Its place in the list's order, if that isn't its id. */
+  /** The job's sort key in the list, if that isn't its id. */
   readonly position?: string;
   readonly untilMs?: number;
   readonly taken?: StoredKey;
@@ -51,7 +51,7 @@ const FINDERS: Readonly<Record<JobState, FindEntries>> = {
 /** Returns jobs in the order of their ids, and delayed ones in the order of their times. */
 export async function readPage(
   state: JobState,
-  { after, limit = PAGE_JOBS }: PageRequest,
+  { after, limit = DEFAULT_PAGE_JOBS }: PageRequest,
   layout: QueueLayout,
   store: QueueStore,
 ): Promise<RecordPage> {
@@ -62,37 +62,37 @@ export async function readPage(
   const read = atOneRevision(store);
   const from = after === undefined ? "" : `${positionOf(after)}\0`;
   const entries = await FINDERS[state](from, limit + 1, layout, read);
-  const wanted = entries.slice(0, limit);
+  const pageEntries = entries.slice(0, limit);
   const jobs: JobRecord[] = [];
   let bytes = 0;
-  let done = 0;
-  while (done < wanted.length && bytes <= PAGE_BYTES) {
-    for (const job of await readJobs(state, firstBatch(wanted.slice(done)), layout, read)) {
-      done += 1;
+  let consumed = 0;
+  while (consumed < pageEntries.length && bytes <= PAGE_BYTES) {
+    for (const job of await readJobs(state, firstBatch(pageEntries.slice(consumed)), layout, read)) {
+      consumed += 1;
       if (job === undefined) continue;
       jobs.push(job);
       bytes += job.value.length;
       if (bytes > PAGE_BYTES) break;
     }
   }
-  const last = entries[done - 1];
-  return { jobs, ...(done < entries.length && { next: cursorOf(state, last!.position ?? last!.id) }) };
+  const last = entries[consumed - 1];
+  return { jobs, ...(consumed < entries.length && { next: cursorOf(state, last!.position ?? last!.id) }) };
 }
 
 function atOneRevision(store: QueueStore): ReadRanges {
-  let at: number | undefined;
+  let pinnedRevision: number | undefined;
   return async (reads) => {
-    const { found, revision } = await store.read(reads, at);
-    at ??= revision;
-    return found;
+    const { found: results, revision } = await store.read(reads, pinnedRevision);
+    pinnedRevision ??= revision;
+    return results;
   };
 }
 
-/** Returns the entries that one transaction reads. Most ids tell the size of their payloads. */
+/** Returns the leading entries that fit into one read. Most ids encode the size of their payloads. */
 function firstBatch(entries: readonly Entry[]): readonly Entry[] {
   let bytes = 0;
   const end = entries.findIndex(({ id }) => (bytes += payloadBytesOf(id) ?? 0) > PAGE_BYTES);
-  return entries.slice(0, Math.min(READ_JOBS, end < 0 ? Infinity : end + 1));
+  return entries.slice(0, Math.min(JOBS_PER_READ, end < 0 ? Infinity : end + 1));
 }
 
 /** @returns `undefined` for an entry whose payload somebody has deleted. */
@@ -103,14 +103,14 @@ async function readJobs(
   read: ReadRanges,
 ): Promise<(JobRecord | undefined)[]> {
   const parts = state === "dead" ? (["dead", "causes"] as const) : (["jobs", "excused"] as const);
-  const found = await read(entries.flatMap(({ id }) => parts.map((part) => layout.only(part, id))));
-  return entries.map(({ id, taken, untilMs }, at) => {
-    const [payload, note] = found.slice(2 * at, 2 * at + 2).map(({ keyValues }) => keyValues[0]);
-    return payload && recordOf(id, { [parts[0]]: payload, [parts[1]]: note, taken }, untilMs);
+  const results = await read(entries.flatMap(({ id }) => parts.map((part) => layout.only(part, id))));
+  return entries.map(({ id, taken, untilMs }, index) => {
+    const [payload, metadata] = results.slice(2 * index, 2 * index + 2).map(({ keyValues }) => keyValues[0]);
+    return payload && recordOf(id, { [parts[0]]: payload, [parts[1]]: metadata, taken }, untilMs);
   });
 }
 
-/** The jobs of dead workers wait too, and have no key in `ready` until a worker returns them. */
+/** Finds the waiting jobs. These include the jobs of dead workers, which have no key in `ready` until a worker requeues them. */
 async function findWaiting(...[from, count, layout, read]: Parameters<FindEntries>): Promise<Entry[]> {
   const [ready, nested] = await read([
     { ...layout.between("ready", from), limit: count, keysOnly: true },
@@ -146,22 +146,22 @@ async function findRunning(...[from, count, layout, read]: Parameters<FindEntrie
   const counts = [layout.all("taken"), layout.delays].map((range) => ({ ...range, countOnly: true }));
   const [taken, delayed] = await read(counts);
   const running = taken!.count - delayed!.count;
-  const found = new Map<string, Entry>();
-  const note = (keys: readonly StoredKey[]): number => {
+  const runningJobs = new Map<string, Entry>();
+  const collectRunning = (keys: readonly StoredKey[]): number => {
     const leased = keys.filter(({ lease }) => lease !== 0n);
-    for (const key of leased) found.set(key.keyText, { id: layout.idOf("taken", key)!, taken: key });
+    for (const key of leased) runningJobs.set(key.keyText, { id: layout.idOf("taken", key)!, taken: key });
     return leased.length;
   };
-  let rest = layout.between("taken", from);
-  let atFront = 0;
+  let remainingRange = layout.between("taken", from);
+  let foundAtFront = 0;
   for (let limit = count; ; limit = Math.min(SCAN_KEYS, 2 * limit)) {
-    const ends = [false, true].map((isDescending) => ({ ...rest, limit, keysOnly: true, isDescending }));
+    const ends = [false, true].map((isDescending) => ({ ...remainingRange, limit, keysOnly: true, isDescending }));
     const [front, back] = await read(ends);
-    atFront += note(front!.keyValues);
-    note(back!.keyValues);
-    if (atFront >= count || found.size >= running || front!.count <= 2 * limit)
-      return firstById([...found.values()], count);
-    rest = { start: successorOf(front!.keyValues.at(-1)!.key), end: back!.keyValues.at(-1)!.key };
+    foundAtFront += collectRunning(front!.keyValues);
+    collectRunning(back!.keyValues);
+    if (foundAtFront >= count || runningJobs.size >= running || front!.count <= 2 * limit)
+      return firstById([...runningJobs.values()], count);
+    remainingRange = { start: successorOf(front!.keyValues.at(-1)!.key), end: back!.keyValues.at(-1)!.key };
   }
 }
 
@@ -170,7 +170,7 @@ async function findDead(...[from, count, layout, read]: Parameters<FindEntries>)
   return dead!.keyValues.map((key) => ({ id: layout.idOf("dead", key)! }));
 }
 
-/** Sorts as the store does, by bytes. */
+/** Returns the first `count` entries by id, sorted bytewise as in the store. */
 function firstById(entries: readonly Entry[], count: number): Entry[] {
   return entries
     .map((entry) => ({ entry, hex: bytesOf(entry.id).toHex() }))

@@ -4,19 +4,19 @@ import type { StoredKey } from "./queue-store";
 
 export const JOB_STATES = ["waiting", "delayed", "running", "dead"] as const;
 
-/** The job of a worker that has died is "waiting". */
+/** The state of a job. That of a worker which has died is "waiting". */
 export type JobState = "waiting" | "delayed" | "running" | "dead";
 
 /** A job as a look-up has found it. A field that doesn't apply is missing. */
 export interface JobRecord {
-  /** What `add` has returned. */
+  /** The id that `add` has returned. */
   readonly id: string;
   /** The id in the job's keys. Unlike a chosen `id`, it means only this job. */
   readonly uniqueId: string;
   readonly state: JobState;
   /** The payload. */
   readonly value: Uint8Array;
-  /** The key that holds it. */
+  /** The key that holds the payload. */
   readonly payload: StoredKey;
   /** All keys of the job that were read. */
   readonly keys: Partial<JobKeys>;
@@ -41,7 +41,12 @@ export function stateOf({ jobs, taken }: Partial<JobKeys>): JobState {
   return taken.lease === 0n ? "delayed" : "running";
 }
 
-/** @param keys Has `jobs` or `dead`. @param untilMs The time of a delayed job. */
+/**
+ * Builds the record of a job from its keys.
+ *
+ * @param keys Has `jobs` or `dead`.
+ * @param untilMs When a delayed job is due.
+ */
 export function recordOf(uniqueId: string, keys: Partial<JobKeys>, untilMs?: number): JobRecord {
   const { jobs, dead, causes, excused } = keys;
   const state = untilMs === undefined ? stateOf(keys) : "delayed";

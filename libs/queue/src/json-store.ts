@@ -22,7 +22,7 @@ const ATTEMPTS_MAX = 10;
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** It sends no write twice. So if `send` fails, the change may have happened or not. */
+/** Returns a `QueueStore` on etcd's HTTP/JSON API. It never retries a write, so if `send` fails, the change may have happened or not. */
 export function jsonQueueStore(send: SendTxn): QueueStore {
   const txn = send as (request: object) => Promise<TxnJson>;
   const store: QueueStore = {
@@ -30,11 +30,11 @@ export function jsonQueueStore(send: SendTxn): QueueStore {
       const { header, responses = [] } = await txn({
         success: reads.map((read) => rangeJson(read, revision)),
       });
-      const found = responses.map(({ response_range: { kvs = [], count = "0" } = {} }): Found => ({
-        keyValues: kvs.map(storedKeyOf),
+      const results = responses.map(({ response_range: { kvs = [], count = "0" } = {} }): Found => ({
+        keyValues: kvs.map(storedKeyFromJson),
         count: Number(count),
       }));
-      return { found, revision: Number(header.revision) };
+      return { found: results, revision: Number(header.revision) };
     },
     async transact(run) {
       for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
@@ -47,7 +47,7 @@ export function jsonQueueStore(send: SendTxn): QueueStore {
     },
     isTooLarge: (error) => error instanceof Error && error.message.includes("request is too large"),
     async copy(from, to) {
-      const request = { compare: [unchangedJson(from.keyText, from)], success: [writeJson(to, from.value)] };
+      const request = { compare: [unchangedCompareJson(from.keyText, from)], success: [writeJson(to, from.value)] };
       return (await txn(request)).succeeded === true;
     },
   };
@@ -66,7 +66,7 @@ class JsonTransaction implements JobTransaction {
   get(key: string): Promise<StoredKey | undefined> {
     if (this.#writes.has(key)) {
       const value = this.#writes.get(key);
-      return Promise.resolve(value && storedKeyOf({ key: base64Of(key), value: value.toBase64() }));
+      return Promise.resolve(value && storedKeyFromJson({ key: toBase64(key), value: value.toBase64() }));
     }
     if (!this.#reads.has(key)) this.#reads.set(key, this.#read(key));
     return this.#reads.get(key)!;
@@ -83,14 +83,14 @@ class JsonTransaction implements JobTransaction {
   /** Returns the writes, on the condition that no key has changed that was read. `undefined`: there are none. */
   async request(): Promise<object | undefined> {
     if (this.#writes.size === 0) return undefined;
-    const compare = [...this.#reads].map(async ([key, found]) => unchangedJson(key, await found));
+    const compare = [...this.#reads].map(async ([key, storedKey]) => unchangedCompareJson(key, await storedKey));
     const success = [...this.#writes].map(([key, value]) => writeJson(key, value));
     return { compare: await Promise.all(compare), success };
   }
 
   async #read(key: string): Promise<StoredKey | undefined> {
     const reads = [{ start: bytesOf(key) }];
-    const result = this.#revision?.then((at) => this.store.read(reads, at)) ?? this.store.read(reads);
+    const result = this.#revision?.then((revision) => this.store.read(reads, revision)) ?? this.store.read(reads);
     if (this.#revision === undefined) {
       this.#revision = result.then(({ revision }) => revision);
       this.#revision.catch(() => undefined); // this call reports the failure
@@ -117,17 +117,17 @@ function rangeJson(read: Read, revision: number): object {
   };
 }
 
-function unchangedJson(key: string, seen: StoredKey | undefined): object {
-  return { key: base64Of(key), target: "MOD", result: "EQUAL", mod_revision: seen?.modRevision ?? 0 };
+function unchangedCompareJson(key: string, seen: StoredKey | undefined): object {
+  return { key: toBase64(key), target: "MOD", result: "EQUAL", mod_revision: seen?.modRevision ?? 0 };
 }
 
 function writeJson(key: string, value: Uint8Array | undefined): object {
   return value === undefined
-    ? { request_delete_range: { key: base64Of(key) } }
-    : { request_put: { key: base64Of(key), value: value.toBase64() } };
+    ? { request_delete_range: { key: toBase64(key) } }
+    : { request_put: { key: toBase64(key), value: value.toBase64() } };
 }
 
-function storedKeyOf(json: KeyJson): StoredKey {
+function storedKeyFromJson(json: KeyJson): StoredKey {
   const key = Uint8Array.fromBase64(json.key ?? "");
   const value = Uint8Array.fromBase64(json.value ?? "");
   return {
@@ -142,6 +142,6 @@ function storedKeyOf(json: KeyJson): StoredKey {
   };
 }
 
-function base64Of(text: string): string {
+function toBase64(text: string): string {
   return bytesOf(text).toBase64();
 }

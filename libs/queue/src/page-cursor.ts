@@ -11,7 +11,7 @@ export function positionOf(cursor: string): string {
   return cursor.split(":").slice(2).join(":");
 }
 
-/** Returns why a list refuses a cursor, or `undefined` if it takes it. */
+/** Returns the error message for an invalid cursor, or `undefined` if the cursor is valid. */
 export function cursorProblem(state: JobState, cursor: string | undefined): string | undefined {
   if (cursor === undefined || cursor === cursorOf(state, positionOf(cursor))) return undefined;
   return `${JSON.stringify(cursor)} is not a position in the list of ${state} jobs. Give the one that the page before has returned`;

@@ -5,7 +5,7 @@ import { recordOf, type JobRecord, type JobState } from "./job-record";
 import { bytesOf, type QueueLayout } from "./queue-layout";
 import type { JobTransaction, QueueStore, StoredKey } from "./queue-store";
 
-/** What an operator must know about a paused queue. */
+/** The caveat that is shown to an operator for a paused queue. */
 export const PAUSE_LIMIT_TEXT =
   "Workers of Quorate 0.4.0, and programs whose take doesn't check for a pause, still take jobs.";
 
@@ -33,10 +33,10 @@ export class QueueJobs {
     const pause = { start: bytesOf(layout.pauseKey) };
     const ranges = [layout.all("jobs"), layout.all("taken"), layout.delays, layout.all("dead"), pause];
     const counts = ranges.map((range) => ({ ...range, countOnly: true }));
-    const { found } = await this.store.read([...counts, layout.nested]);
-    const [jobs = 0, taken = 0, delayed = 0, dead = 0, pauses = 0] = found.map(({ count }) => count);
+    const { found: results } = await this.store.read([...counts, layout.nested]);
+    const [jobs = 0, taken = 0, delayed = 0, dead = 0, pauses = 0] = results.map(({ count }) => count);
     const running = Math.max(0, taken - delayed);
-    const waiting = Math.max(0, jobs - layout.nestedCountOf(found.at(-1)!) - running - delayed);
+    const waiting = Math.max(0, jobs - layout.nestedCountOf(results.at(-1)!) - running - delayed);
     return { waiting, delayed, running, dead, isPaused: pauses > 0 };
   }
 
@@ -88,7 +88,7 @@ export class QueueJobs {
     }
     const uniqueId = layout.idOf("dead", dead)!;
     if (!(await store.copy(dead, layout.of("jobs", uniqueId)))) return false;
-    // Workers find the copy abandoned. So they complete this step if it fails, and may also be faster.
+    // To workers the copy looks like an abandoned job. So they complete this step if it fails, and may also get there first.
     await this.#change(
       uniqueId,
       "newest",

@@ -6,7 +6,7 @@ import type { Found, KeyRange, Read, StoredKey } from "./queue-store";
  *
  * - `jobs` holds its payload until it is finished. Each take writes it again, so its version counts the takes.
  * - `ready` exists while it waits. It holds the trace context of the `add`, if that had one, or marks the job as the suspect of a crash.
- * - `taken` exists while a worker has it, and is attached to that worker's lease.
+ * - `taken` exists while a worker has it, and is attached to that worker's lease. One such hold on a job is a *take*.
  * - `dead` holds its payload, in place of `jobs`, after the last attempt, and `causes` tells why.
  * - `delayed/TIME` exists while it waits for that time. `taken` exists then too, without a lease, so that the job
  *   doesn't count as abandoned. It holds TIME, by which the other key is found.
@@ -15,7 +15,7 @@ import type { Found, KeyRange, Read, StoredKey } from "./queue-store";
  *   chosen one. Older jobs with the id were dead or running when the newest was added.
  * - `ids` remembers a chosen id for an hour, also after the job is finished.
  *
- * A job that is neither ready nor taken is abandoned: the lease of its worker has ended. Delays, excuses and causes need room, so
+ * A job that is neither ready nor taken is abandoned: the lease of its worker has ended. Delays, excuses and causes need space, so
  * workers do without them when a quota is full. No other step replaces a key by a larger one.
  */
 export const PARTS = [
@@ -31,22 +31,19 @@ export const PARTS = [
 ] as const;
 export type Part = (typeof PARTS)[number];
 
-/**
- * Follows the name in the key of a paused queue. No chosen id has this key, because their slashes are escaped. A key outside the parts
- * would look like a job to the workers of `app`, if it were that of the queue `app/jobs`.
- */
+/** The suffix after the queue's name in the key that marks it as paused. No chosen id has this key, because their slashes are escaped. A key outside the parts would look like a job to the workers of `app`, if it were that of the queue `app/jobs`. */
 export const PAUSE_SUFFIX = "/names/queue/paused";
 
-/** Sorts behind all ids that begin with a digit. */
+/** A string that sorts after all ids that begin with a digit. */
 export const AFTER_DIGITS = ":";
-/** The end of a key of a queue whose name lies among the keys of another one, as that of `app/jobs` does among those of `app`. */
+/** Matches a key of a nested queue: one whose name lies among the keys of another, as `app/jobs` does among those of `app`. */
 const NESTED_KEY = /(?:^|\/)(?:(?:jobs|ready|taken|dead|causes|delayed|excused)\/\d{16}|(?:names|ids)\/)/;
 /** The digits of a time in milliseconds since 1970. Times of equal length sort as text. */
 const TIME_DIGITS = 16;
 
 const encoder = new TextEncoder();
 
-/** The keys of one queue. Programs in other languages use the same. */
+/** Builds and parses the keys of one queue. Programs in other languages use the same layout. */
 export class QueueLayout {
   /** The key that exists while the queue is paused. Each take requires that it is missing. */
   readonly pauseKey: string;
@@ -55,6 +52,7 @@ export class QueueLayout {
     this.pauseKey = `${name}${PAUSE_SUFFIX}`;
   }
 
+  /** Returns the key of a job in one part, or the part's prefix without an id. */
   of(part: Part, id = ""): string {
     return `${this.name}/${part}/${id}`;
   }
@@ -102,7 +100,7 @@ export class QueueLayout {
     return NESTED_KEY.test(keyValues[0]?.keyText.slice(this.of("jobs").length) ?? "") ? count : 0;
   }
 
-  /** Returns the key that keeps a job from being taken before a time of {@link timeText}. */
+  /** Returns the key that keeps a job from being taken before a time of {@link formatDueTime}. */
   delayedUntil(time: string, id: string): string {
     return this.of("delayed", `${time}/${id}`);
   }
@@ -112,7 +110,7 @@ export class QueueLayout {
     return { untilMs: Number(name.slice(0, TIME_DIGITS)) || 0, id: name.slice(TIME_DIGITS + 1) };
   }
 
-  /** Returns the key that leads to a job with a chosen id. */
+  /** Returns the key in `names` that points to a job with a chosen id, or `undefined` if the job has none. */
   nameOf(id: string): string | undefined {
     const chosen = chosenPartOf(id);
     return chosen === undefined ? undefined : this.of("names", chosen);

@@ -9,7 +9,7 @@ export interface StoredKey {
   readonly createRevision: number;
   readonly modRevision: number;
   readonly version: number;
-  /** 0: none. */
+  /** The lease that the key is attached to, or 0. */
   readonly lease: bigint;
 }
 
@@ -52,7 +52,7 @@ export interface QueueStore {
     reads: readonly Read[],
     revision?: number,
   ): Promise<{ readonly found: readonly Found[]; readonly revision: number }>;
-  /** Calls `run` again after each conflict. */
+  /** Runs a transaction, and calls `run` again after each conflict. */
   transact<T>(run: (tx: JobTransaction) => Promise<T>): Promise<T>;
   /** Returns whether a transaction was refused for the size of its request. */
   isTooLarge(error: unknown): boolean;

@@ -13,7 +13,7 @@ import type { AttemptResult, PendingCall } from "./pending-call";
 import type { WaitsFor } from "../policy/call-policy";
 import type { ClientSpan } from "./client-spans";
 import { traceIdOf } from "./traces";
-import { attempt, failed } from "./transport-failure";
+import { attempt, failed, type AttemptRequest } from "./transport-failure";
 import type { WriteStamper } from "./write-stamper";
 import type { WritePlace } from "./write-order";
 
@@ -112,7 +112,7 @@ export class CallBatcher {
     const sequenceHeader = isWrite ? this.stamper.stamp(batch.some(({ place }) => place?.hasEarlier)) : undefined;
     for (const { call } of batch) call.markSent(session, sequenceHeader);
     const headers = headersOf(session, batch[0]!.headers, sharedTraceparent);
-    const message = { subject: this.subject, payload, timeoutMs, headers, isWrite, stamp: sequenceHeader };
+    const message: AttemptRequest = { subject: this.subject, payload, timeoutMs, headers, isWrite, stamp: sequenceHeader };
     attempt(this.transport, message, (result) => this.#settleAll(batch, result));
   }
 

@@ -19,7 +19,7 @@ import { headerOf } from "../values/results";
 import { isTemporary } from "./repeat";
 import type { ClientSpan, ClientSpans } from "./client-spans";
 import { quietly } from "./traces";
-import { attempt, failed } from "./transport-failure";
+import { attempt, failed, type AttemptRequest } from "./transport-failure";
 import { WriteStamper } from "./write-stamper";
 import { WRITE_PLACE, WriteOrder, type OrderOptions, type WritePlace, type WrittenKeys } from "./write-order";
 
@@ -132,7 +132,7 @@ export class CallSender {
     const operation = this.#operationForSubject(subject);
     const trace = this.#dependencies.spans.startCall(operation);
     // Not all responses of Quorate's own operations start with a header that has a revision.
-    const tracedCall =
+    const tracedCall: Call<T> =
       trace === undefined ? call : { ...call, isHeaderless: operation.startsWith("quorate.") };
     const transmit = (pending: PendingCall<unknown>): void => {
       const { transport, login } = this.#dependencies;
@@ -140,7 +140,7 @@ export class CallSender {
       const sequenceHeader = call.writes ? this.#sequencer.stamp(false) : undefined;
       pending.markSent(session, sequenceHeader);
       const headers = headersOf(session, this.#headersOf(call), trace?.traceparent);
-      const message = {
+      const message: AttemptRequest = {
         subject,
         payload: request,
         timeoutMs: pending.remainingMs,

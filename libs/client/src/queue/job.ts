@@ -2,7 +2,7 @@ import { utf8 } from "@quorate/base";
 import { attemptsOf, excusedOf, shownIdOf, type Excused } from "@quorate/queue";
 import { untilAborted } from "../calls/abort";
 import { isBusy, isExhaustedForNow } from "../calls/refusals";
-import { isTemporary, repeat } from "../calls/repeat";
+import { isTemporary, repeat, type RepeatOptions } from "../calls/repeat";
 import type { ClientSpan } from "../calls/client-spans";
 import { isSampled } from "../calls/traces";
 import { invalidArgument, QuorateError } from "../errors";
@@ -414,7 +414,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     const { looseEnds, closingClient: client, clock, spans, ttlSeconds } = this.#context;
     const store = new RepeatingStore(looseEnds.closed, { client, clock });
     // Even a worker that is being stopped waits for a rate limit, because its job would otherwise count as crashed.
-    const retryOptions = { clock, signal: looseEnds.closed, forMs: ttlSeconds * 1000, after: isBusy };
+    const retryOptions: RepeatOptions = { clock, signal: looseEnds.closed, forMs: ttlSeconds * 1000, after: isBusy };
     const options = {
       commit: (plan: TransactionPlan): Promise<TransactionResult> =>
         this.#retryUntilSpace(() => repeat(() => store.write(plan), retryOptions)),

@@ -11,12 +11,12 @@ import { WAIT_OPTIONS, type WaitOptions } from "../calls/wait-options";
 import { RepeatingStore } from "./repeating-store";
 import { CallDeclaration } from "../calls/options";
 
-const TTL_SECONDS = 10;
-const LOCK = new CallDeclaration("the wait for a lock or a leadership", WAIT_OPTIONS, {
+const DEFAULT_TTL_SECONDS = 10;
+const ACQUIRE_CALL = new CallDeclaration("the wait for a lock or a leadership", WAIT_OPTIONS, {
   ttlSeconds: "Give it to mutex, election or session.",
 });
 /** The longest wait for a revocation when a contender gives up. If it fails, the lease expires, since nothing renews it. */
-const REVOKE_MS = 1000;
+const REVOKE_TIMEOUT_MS = 1000;
 
 /** The name of a lock or election, and the value that the contender's key gets. */
 interface ClaimRequest extends RecipeOptions {
@@ -37,7 +37,7 @@ export async function acquireClaim(
   dependencies: RecipeDependencies,
   { mayWait } = { mayWait: true },
 ): Promise<ClaimFields | undefined> {
-  LOCK.check(options);
+  ACQUIRE_CALL.check(options);
   const request = { ...recipe, name: bytesOf(name, "name"), value: bytesOf(copyIfBytes(value)) };
   return withDeadline(options, dependencies, (signal) =>
     acquire({ ...request, ...(signal && { signal }) }, mayWait, dependencies),
@@ -45,11 +45,11 @@ export async function acquireClaim(
 }
 
 async function acquire(
-  { name, value, ttlSeconds = TTL_SECONDS, signal }: ClaimRequest & WaitOptions,
+  { name, value, ttlSeconds = DEFAULT_TTL_SECONDS, signal }: ClaimRequest & WaitOptions,
   mayWait: boolean,
   dependencies: RecipeDependencies,
 ): Promise<ClaimFields | undefined> {
-  const source = dependencies.claims ?? new OwnLeases(dependencies);
+  const source = dependencies.claims ?? new LeasePerClaim(dependencies);
   const { lease, keySuffix, store } = await source.start({ name, ttlSeconds, signal });
   using giveUp = new FirstAbort(signal === undefined ? [lease.lost] : [lease.lost, signal]);
   const queue = new ContenderQueue(name, store(giveUp.signal), keySuffix);
@@ -63,7 +63,7 @@ async function acquire(
     const { key, createRevision } = contender;
     const first = isFirst ? header : await queue.untilFirst(joined);
     if (first === undefined) throw new ClaimLostError(key, "its key was deleted before it was had");
-    // The response may be old if this process was frozen, so the clock decides whether the lease still counts.
+    // The response may be old if this process was suspended, so the clock decides whether the lease is still valid.
     if (lease.remainingMs === 0) throw new ClaimLostError(key, "its lease ended before it was had");
     return { key, createRevision, revision: first.revision, lease };
   } catch (error) {
@@ -79,7 +79,7 @@ async function acquire(
 
 async function revoke(lease: ClaimLease, { clock }: RecipeDependencies): Promise<void> {
   await new Promise<void>((resolve) => {
-    const timer = clock.setTimer(REVOKE_MS, resolve);
+    const timer = clock.setTimer(REVOKE_TIMEOUT_MS, resolve);
     const done = (): void => {
       timer.cancel();
       resolve();
@@ -89,20 +89,17 @@ async function revoke(lease: ClaimLease, { clock }: RecipeDependencies): Promise
 }
 
 /** The longest wait for a lease, so that a call fails if the cluster can't be reached at all. */
-const GRANT_MS = 5000;
+const GRANT_RETRY_MS = 5000;
 
-/**
- * Gives each claim a lease of its own. So a call whose response was lost can be repeated: the second attempt finds the key of the
- * first one. A first attempt that arrives after the claim has ended fails, because its lease was revoked.
- */
-class OwnLeases implements ClaimSource {
+/** Gives each claim (a lock or a leadership) a lease of its own. So a call whose response was lost can be retried: the second attempt finds the key of the first. A first attempt that arrives after the claim has ended fails, because its lease was revoked. */
+class LeasePerClaim implements ClaimSource {
   constructor(private readonly dependencies: RecipeDependencies) {}
 
   async start({ ttlSeconds, signal }: ClaimOptions): Promise<ClaimStart> {
     const { client, clock } = this.dependencies;
     // It is safe to repeat: a lease whose response was lost has no keys and expires.
     const grant = (): Promise<Lease> => client.lease(ttlSeconds, { signal });
-    const lease = await repeat(grant, { clock, signal, forMs: GRANT_MS });
+    const lease = await repeat(grant, { clock, signal, forMs: GRANT_RETRY_MS });
     return {
       lease,
       keySuffix: "",

@@ -2,13 +2,13 @@ import type { Bytes } from "../values/bytes";
 import type { Lease } from "../kv/lease";
 import type { ContenderStore } from "./contender-queue";
 
-/** What a claim needs of its lease: one of its own, or its part of a session's. `revoke` ends the claim and deletes its key. */
+/** The lease of a claim (a lock or a leadership): its own, or its share of a session's. `revoke` ends the claim and deletes its key. */
 export type ClaimLease = Pick<Lease, "id" | "lost" | "remainingMs" | "revoke">;
 
-/** A claim that is about to begin. */
+/** The lease, key suffix and store with which a contender starts to wait for a lock or a leadership. */
 export interface ClaimStart {
   readonly lease: ClaimLease;
-  /** Follows the lease in the name of the key. */
+  /** The text that follows the lease id in the contender's key. */
   readonly keySuffix: string;
   /** Returns the store for the contender's calls, which end with the signal. */
   store(signal: AbortSignal): ContenderStore;
@@ -20,7 +20,7 @@ export interface ClaimOptions {
   readonly signal: AbortSignal | undefined;
 }
 
-/** Gives leases to claims. */
+/** Provides the lease for each claim (a lock or a leadership). */
 export interface ClaimSource {
   start(options: ClaimOptions): Promise<ClaimStart>;
 }

@@ -25,7 +25,7 @@ export class ClaimLostError extends JsonError {
 export interface ClaimFields {
   readonly key: Uint8Array;
   readonly createRevision: number;
-  /** A revision at which the claim was the first one. */
+  /** A revision at which this contender was first in the queue, and so held the claim. */
   readonly revision: number;
   /** Revoked with the claim. */
   readonly lease: ClaimLease;
@@ -48,7 +48,7 @@ export class Claim implements AsyncDisposable {
   readonly #keySpace: RecipeDependencies["keySpace"];
   readonly #lost = new AbortController();
   /** Aborted when the claim is released or lost. */
-  readonly #over = new AbortController();
+  readonly #ended = new AbortController();
   #released: Promise<void> | undefined;
 
   constructor(fields: ClaimFields, dependencies: RecipeDependencies) {
@@ -59,8 +59,8 @@ export class Claim implements AsyncDisposable {
     this.client = dependencies.client;
     this.#keySpace = dependencies.keySpace;
     const leaseLost = (): void => void this.lose("its lease is lost", this.lease.lost.reason);
-    this.lease.lost.addEventListener("abort", leaseLost, { once: true, signal: this.#over.signal });
-    this.#untilDeleted(new RepeatingStore(this.#over.signal, dependencies)).then(
+    this.lease.lost.addEventListener("abort", leaseLost, { once: true, signal: this.#ended.signal });
+    this.#untilDeleted(new RepeatingStore(this.#ended.signal, dependencies)).then(
       () => this.lose("its key was deleted"),
       (cause: unknown) => this.lose("its key cannot be watched any more", cause),
     );
@@ -89,12 +89,12 @@ export class Claim implements AsyncDisposable {
 
   /** True while the claim is held. It also compares the clock, since a process that was frozen gets the `lost` signal late. */
   get isHeld(): boolean {
-    return !this.#over.signal.aborted && this.lease.remainingMs > 0;
+    return !this.#ended.signal.aborted && this.lease.remainingMs > 0;
   }
 
   /** The milliseconds for which its lease certainly lasts without another renewal. 0 after it was lost or released. */
   get remainingMs(): number {
-    return this.#over.signal.aborted ? 0 : this.lease.remainingMs;
+    return this.#ended.signal.aborted ? 0 : this.lease.remainingMs;
   }
 
   /** A condition that is true as long as the claim is held: `client.put(key, value, { guard: lock.guard })`. */
@@ -108,7 +108,7 @@ export class Claim implements AsyncDisposable {
    * @throws {QuorateError} The cluster didn't answer in time. The claim then ends with its TTL at the latest.
    */
   protected release(): Promise<void> {
-    this.#over.abort();
+    this.#ended.abort();
     this.#released ??= this.lease.revoke().catch((error: unknown) => {
       if (!(this.#lost.signal.aborted && error instanceof QuorateError)) throw error;
     });
@@ -122,8 +122,8 @@ export class Claim implements AsyncDisposable {
   /** Marks the claim as lost. @returns The reason, also if the claim was over before. */
   protected lose(why: string, cause?: unknown): ClaimLostError {
     const error = new ClaimLostError(this.key, why, cause === undefined ? {} : { cause });
-    if (!this.#over.signal.aborted) {
-      this.#over.abort();
+    if (!this.#ended.signal.aborted) {
+      this.#ended.abort();
       this.#lost.abort(error);
     }
     return error;

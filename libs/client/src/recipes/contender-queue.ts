@@ -25,7 +25,7 @@ export interface ContenderStore {
 /** One key in a queue. */
 export interface Contender {
   readonly key: Uint8Array;
-  /** Tells the key from a later one of the same name. */
+  /** Distinguishes the key from a later one with the same name. */
   readonly createRevision: number;
   /** The lease that the key is attached to. */
   readonly lease: bigint;
@@ -34,7 +34,7 @@ export interface Contender {
 export interface JoinResult {
   readonly contender: Contender;
   readonly header: ResponseHeader;
-  /** The key as it was before, if the lease was in the queue already. */
+  /** The existing key, if the lease was in the queue already. */
   readonly existing: KeyValue | undefined;
   readonly isFirst: boolean;
   /** The key of the contender right before it at the header's revision, if that is known. */
@@ -72,7 +72,7 @@ export class ContenderQueue {
   constructor(
     name: Bytes,
     private readonly store: ContenderStore,
-    /** Tells apart contenders that share a lease. */
+    /** Distinguishes contenders that share a lease. */
     private readonly keySuffix = "",
   ) {
     this.#keys = contenderKeys(name);
@@ -87,16 +87,16 @@ export class ContenderQueue {
     const key = this.keyOf(lease);
     const { header, succeeded, results } = await this.store.write({
       conditions: [compare.missing(key)],
-      then: [operation.put(key, value, { lease }), this.#newest({ limit: 2 })],
+      then: [operation.put(key, value, { lease }), this.#readNewest({ limit: 2 })],
       otherwise: [operation.get(key), operation.range(this.#keys, FIRST_CONTENDER)],
     });
-    const existing = succeeded ? undefined : keyValueOf(results[0]);
+    const existing = succeeded ? undefined : rangeKeyAt(results[0]);
     const contender = { key, createRevision: existing?.createRevision ?? header.revision, lease };
-    // The key before a new one, or else the oldest.
-    const found = keyValueOf(results[1], succeeded ? 1 : 0);
-    if (!this.#isOtherKey(found)) {
-      const isFirst = found === undefined || found.createRevision === contender.createRevision;
-      return { contender, header, existing, isFirst, predecessor: succeeded ? found?.key : undefined };
+    // The new key's predecessor, or the oldest key if this one existed already.
+    const neighbor = rangeKeyAt(results[1], succeeded ? 1 : 0);
+    if (!this.#isForeignKey(neighbor)) {
+      const isFirst = neighbor === undefined || neighbor.createRevision === contender.createRevision;
+      return { contender, header, existing, isFirst, predecessor: succeeded ? neighbor?.key : undefined };
     }
     const listed = await this.store.contenders!(this.#keys);
     const isFirst = listed.keyValues[0]?.createRevision === contender.createRevision;
@@ -118,37 +118,37 @@ export class ContenderQueue {
   }: JoinResult): Promise<ResponseHeader | undefined> {
     if (predecessor !== undefined)
       await this.store.untilDeleted([predecessor, contender.key], joined.revision + 1);
-    const older = this.#newest({ limit: 1, maxCreateRevision: contender.createRevision - 1 });
+    const older = this.#readNewest({ limit: 1, maxCreateRevision: contender.createRevision - 1 });
     const plan = { conditions: [isQueued(contender)], then: [older], otherwise: [] };
     for (;;) {
       const read = await this.store.read(plan);
       if (!read.succeeded) return undefined;
       let header = read.header;
-      let before = keyValueOf(read.results[0]);
-      if (this.#isOtherKey(before)) {
+      let previous = rangeKeyAt(read.results[0]);
+      if (this.#isForeignKey(previous)) {
         const listed = await this.store.contenders!(this.#keys);
-        const at = listed.keyValues.findIndex((one) => one.createRevision === contender.createRevision);
-        if (at < 0) return undefined;
+        const index = listed.keyValues.findIndex((keyValue) => keyValue.createRevision === contender.createRevision);
+        if (index < 0) return undefined;
         header = listed.header;
-        before = listed.keyValues[at - 1];
+        previous = listed.keyValues[index - 1];
       }
-      if (before === undefined) return header;
-      await this.store.untilDeleted([before.key, contender.key], header.revision + 1);
+      if (previous === undefined) return header;
+      await this.store.untilDeleted([previous.key, contender.key], header.revision + 1);
     }
   }
 
-  /** Reads the keys of the queue from its end. */
-  #newest(options: Pick<RangeOptions, "limit" | "maxCreateRevision">): Operation {
-    // The lease is needed to tell a contender.
+  /** Returns an operation that reads the newest keys of the queue. */
+  #readNewest(options: Pick<RangeOptions, "limit" | "maxCreateRevision">): Operation {
+    // `keysOnly` would omit the lease, which is needed to recognize a contender.
     const keysOnly = this.store.contenders === undefined;
     return operation.range(this.#keys, { sortBy: "create", order: "descending", keysOnly, ...options });
   }
 
-  #isOtherKey(found: KeyValue | undefined): boolean {
-    return found !== undefined && this.store.contenders !== undefined && !isContender(this.#keys, found);
+  #isForeignKey(keyValue: KeyValue | undefined): boolean {
+    return keyValue !== undefined && this.store.contenders !== undefined && !isContender(this.#keys, keyValue);
   }
 }
 
-function keyValueOf(result: OperationResult | undefined, at = 0): KeyValue | undefined {
-  return result?.kind === "range" ? result.keyValues[at] : undefined;
+function rangeKeyAt(result: OperationResult | undefined, index = 0): KeyValue | undefined {
+  return result?.kind === "range" ? result.keyValues[index] : undefined;
 }

@@ -1,5 +1,5 @@
 /**
- * Tells the contenders of a lock or an election from other keys under its name.
+ * Distinguishes the contenders of a lock or an election from other keys under its name.
  *
  * etcd counts every key under `NAME/`. So the key `orders/7/items` would hold the lock `orders/7` for ever, and the leader of `sched/eu` would
  * also lead `sched`. All clients still agree on the order of the real contenders, so they can share a lock.
@@ -12,18 +12,20 @@ import type { KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { ResponseHeader } from "../values/results";
 
-/** All contenders at the header's revision, the first one first. */
+/** All contenders at the header's revision, in queue order. */
 export interface Contenders {
   readonly header: ResponseHeader;
   readonly keyValues: readonly KeyValue[];
 }
 
-/** A lease in hexadecimal or decimal, and the number of a session's claim. */
+/** Matches a contender's name: a lease id in hexadecimal or decimal, optionally followed by the number of a session's claim. */
 const CONTENDER_NAME = /^(-?[0-9a-f]+)(?:-\d+)?$/;
-/** The ids that a cluster chooses are longer. A key keeps its name if `proclaim` gives it another lease. */
+/** A name with this many digits counts as a lease id even if it isn't the key's lease, because a key keeps its name if `proclaim` gives it another lease. The ids that a cluster chooses are longer. */
 const LEASE_DIGITS_MIN = 12;
 
 /**
+ * Returns whether a key under a lock's name belongs to a contender.
+ *
  * @param keys The range of all contenders.
  * @throws {QuorateError} FAILED_PRECONDITION: the key may be data with a TTL, or the contender of a client that names its keys in another way.
  * To ignore it could let two clients hold the lock.
@@ -40,18 +42,18 @@ export function isContender(keys: KeyRange, { key, keyText, lease }: KeyValue): 
   );
 }
 
-/** Reads all keys under the name, so it is only for names that have other keys. */
+/** Lists the contenders by reading all keys under the name. That is expensive, so it is used only if the name has other keys too. */
 export async function readContenders(
   client: { readonly range: RangeCall },
   keys: KeyRange,
   options: CallOptions,
 ): Promise<Contenders> {
-  const found: KeyValue[] = [];
+  const contenders: KeyValue[] = [];
   let header: ResponseHeader | undefined;
   try {
-    for await (const page of rangePages(keys, options, (part, more) => client.range(part, more))) {
+    for await (const page of rangePages(keys, options, (part, rangeOptions) => client.range(part, rangeOptions))) {
       header ??= page.header;
-      for (const keyValue of page.keyValues) if (isContender(keys, keyValue)) found.push(keyValue);
+      for (const keyValue of page.keyValues) if (isContender(keys, keyValue)) contenders.push(keyValue);
     }
   } catch (error) {
     const isCompacted =
@@ -61,6 +63,6 @@ export async function readContenders(
   }
   return {
     header: header!,
-    keyValues: found.sort((one, other) => one.createRevision - other.createRevision),
+    keyValues: contenders.sort((a, b) => a.createRevision - b.createRevision),
   };
 }

@@ -51,7 +51,7 @@ export class Election {
   /** Returns the leader's key with its value, or `undefined` if there is no leader. */
   async leader(options: CallOptions = {}): Promise<KeyValue | undefined> {
     PLAIN_CALL.check(options);
-    const { keyValues } = await this.#first(options);
+    const { keyValues } = await this.#readFirstContender(options);
     return keyValues[0];
   }
 
@@ -69,7 +69,7 @@ export class Election {
     const keys = contenderKeys(this.#name);
     const source: LeaderEventSource<LeaderEvent> = {
       first: async () => {
-        const { header, keyValues } = await repeat(() => this.#first({ signal }), { clock, signal });
+        const { header, keyValues } = await repeat(() => this.#readFirstContender({ signal }), { clock, signal });
         const [keyValue] = keyValues;
         return {
           revision: header.revision,
@@ -85,20 +85,20 @@ export class Election {
     } catch (error) {
       if (!(error instanceof QuorateError && error.code === "CANCELLED")) throw error;
     }
-    const lost = failure?.();
-    if (lost !== undefined) throw lost;
+    const connectionError = failure?.();
+    if (connectionError !== undefined) throw connectionError;
   }
 
-  async #first({ signal, timeoutMs, onHeader }: CallOptions): Promise<Contenders> {
+  async #readFirstContender({ signal, timeoutMs, onHeader }: CallOptions): Promise<Contenders> {
     const { client } = this.dependencies;
     const keys = contenderKeys(this.#name);
     const oldest = await client.range(keys, { ...FIRST_CONTENDER, signal, timeoutMs, onHeader });
-    const isFound = oldest.keyValues.every((keyValue) => isContender(keys, keyValue));
-    return isFound ? oldest : readContenders(client, keys, { signal, timeoutMs });
+    const isRealContender = oldest.keyValues.every((keyValue) => isContender(keys, keyValue));
+    return isRealContender ? oldest : readContenders(client, keys, { signal, timeoutMs });
   }
 }
 
-/** The leadership until it is resigned, disposed of or lost. */
+/** A won election. It lasts until it is resigned, disposed of or lost. */
 export class Leadership extends Claim {
   /**
    * Changes the value that observers see. It is sent once: if the outcome is unknown, the caller may repeat it.

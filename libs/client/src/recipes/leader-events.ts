@@ -12,7 +12,11 @@ export interface LeaderEvent {
 export interface LeaderEventSource<Event extends LeaderEvent> {
   /** Reads the key of the first contender, and the revision at which it was read. */
   first(): Promise<{ readonly revision: number; readonly leader: Event | undefined }>;
-  /** Ends only when nobody observes any more. @throws {WatchCompactedError} */
+  /**
+   * Watches a range. The watch ends only when nobody observes any more.
+   *
+   * @throws {WatchCompactedError}
+   */
   watch(range: KeyRange, fromRevision: number): AsyncIterable<Event>;
   /** Default: every key is a contender, as in etcd. */
   readonly isContender?: (keyValue: KeyValue) => boolean;
@@ -31,24 +35,24 @@ export async function* leaderEvents<Event extends LeaderEvent>(
   contenders: KeyRange,
   source: LeaderEventSource<Event>,
 ): AsyncGenerator<Event, undefined> {
-  /** The revision of the last value that was yielded, or 0 if the last news was that nobody leads. */
+  /** The revision of the last value that was yielded, or 0 if the last report was that there is no leader. */
   let lastRevision: number | undefined;
   for (;;) {
     try {
-      const found = await source.first();
-      if (found.leader === undefined && lastRevision !== 0) {
+      const current = await source.first();
+      if (current.leader === undefined && lastRevision !== 0) {
         lastRevision = 0;
         source.onNoLeader?.();
       }
       // Without a leader, the next key that is created is the first one.
-      const leader = found.leader ?? (await firstPut(source.watch(contenders, found.revision + 1), source));
+      const leader = current.leader ?? (await firstPut(source.watch(contenders, current.revision + 1), source));
       if (leader === undefined) return;
       const { key, modRevision } = leader.keyValue;
       if (modRevision !== lastRevision) {
         lastRevision = modRevision;
         yield leader;
       }
-      const next = 1 + (found.leader === undefined ? modRevision : found.revision);
+      const next = 1 + (current.leader === undefined ? modRevision : current.revision);
       let isDeleted = false;
       for await (const event of source.watch(exactly(key), next)) {
         isDeleted = event.type === "delete";

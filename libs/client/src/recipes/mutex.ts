@@ -43,7 +43,7 @@ export class Mutex {
   }
 }
 
-/** A lock until it is unlocked, disposed of or lost. */
+/** An acquired lock. It is held until it is unlocked, disposed of or lost. */
 export class HeldLock extends Claim {
   /**
    * Releases the lock. Idempotent, and does nothing if the lock was lost.

@@ -32,8 +32,8 @@ export interface RecipeDependencies {
   readonly clock: Clock;
   /** @internal The namespace of `client`. */
   readonly keySpace?: KeySpace | undefined;
-  /** @internal Returns the error of a connection that has given up. */
+  /** @internal Returns the error of a connection that has closed for good, if it has. */
   readonly failure?: (() => Error | undefined) | undefined;
-  /** Default: each claim gets a lease of its own. */
+  /** Provides the leases. Default: each claim gets a lease of its own. */
   readonly claims?: ClaimSource;
 }

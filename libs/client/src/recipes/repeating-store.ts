@@ -9,10 +9,7 @@ import type { ContenderStore } from "./contender-queue";
 import { readContenders, type Contenders } from "./contenders";
 import type { RecipeClient, RecipeDependencies } from "./recipe-dependencies";
 
-/**
- * Repeats calls while the cluster is unavailable, until the signal is aborted. Writes too: a contender's key has a lease of its
- * own, so a second attempt finds the key of the first one.
- */
+/** Retries a contender's calls while the cluster is unavailable, until the signal is aborted. That is safe for writes too: a contender's key has a lease of its own, so a second attempt finds the key of the first. */
 export class RepeatingStore implements ContenderStore {
   constructor(
     private readonly signal: AbortSignal,
@@ -36,6 +33,8 @@ export class RepeatingStore implements ContenderStore {
   }
 
   /**
+   * Waits until one of the keys is deleted.
+   *
    * @returns false if the history since `fromRevision` was compacted, so that the keys may have been deleted or not.
    * @throws {QuorateError} CANCELLED: the signal was aborted, or the client was closed.
    */

@@ -6,14 +6,14 @@ import { RepeatingStore } from "../recipes/repeating-store";
 import { repeat } from "../calls/repeat";
 import type { TransactionResult } from "../values/results";
 import { operation, type TransactionPlan } from "../kv/transaction";
-import { commitWithKnownOutcome, type CommitDependencies } from "../transact/commit-with-known-outcome";
+import { commitWithKnownOutcome, type CommitDependencies, type CommitOptions } from "../transact/commit-with-known-outcome";
 import { untilAborted } from "../calls/abort";
 
 export type SessionDependencies = RecipeDependencies & CommitDependencies;
 
-/** Gives each claim of a session its part of the session's lease, and a key of its own: `NAME/LEASE-NUMBER`. */
+/** Lets each claim (a lock or a leadership) of a session share the session's lease, and gives it a key of its own: `NAME/LEASE-NUMBER`. */
 export class SessionClaims implements ClaimSource {
-  #made = 0;
+  #claimCount = 0;
 
   constructor(
     private readonly lease: Lease,
@@ -24,23 +24,22 @@ export class SessionClaims implements ClaimSource {
 
   start({ name }: ClaimOptions): Promise<ClaimStart> {
     const { lease, over, dependencies } = this;
-    this.#made += 1;
-    const keySuffix = `-${this.#made}`;
+    this.#claimCount += 1;
+    const keySuffix = `-${this.#claimCount}`;
     const key = new ContenderQueue(name, new RepeatingStore(over, dependencies), keySuffix).keyOf(lease.id);
-    const shared = new SharedLease(key, lease, over, dependencies);
+    const shared = new SessionLeaseShare(key, lease, over, dependencies);
     const store = (signal: AbortSignal): SessionStore => new SessionStore(signal, shared, dependencies);
     return Promise.resolve({ lease: shared, keySuffix, store });
   }
 }
 
 /**
- * One claim's part of a session's lease.
+ * One claim's share of a session's lease.
  *
- * The lease outlives the claim. So a write that arrives late would create the key again, and nobody would release it. Therefore
- * `revoke` first waits until it is decided what became of each write.
+ * The lease outlives the claim. So a write that arrives late would create the key again, and nobody would release it. Therefore `revoke` first waits until the outcome of each write is known.
  */
-class SharedLease implements ClaimLease {
-  #writing: Promise<unknown> = Promise.resolve();
+class SessionLeaseShare implements ClaimLease {
+  #pendingWrite: Promise<unknown> = Promise.resolve();
   #revoked: Promise<void> | undefined;
 
   constructor(
@@ -60,12 +59,12 @@ class SharedLease implements ClaimLease {
 
   /** Commits a transaction that is safe to run again after it took effect. */
   write(plan: TransactionPlan): Promise<TransactionResult> {
-    const writing = this.#decided(plan);
-    this.#writing = writing.catch(() => undefined);
+    const writing = this.#commitUntilResponse(plan);
+    this.#pendingWrite = writing.catch(() => undefined);
     return writing;
   }
 
-  /** Deletes the key. The end of the session does it as well. */
+  /** Deletes the claim's key. The end of the session deletes it too. */
   revoke(): Promise<void> {
     this.#revoked ??= this.#revoke().catch((error: unknown) => {
       if (!this.lost.aborted) throw error;
@@ -75,16 +74,16 @@ class SharedLease implements ClaimLease {
 
   async #revoke(): Promise<void> {
     const { client, clock } = this.dependencies;
-    await this.#writing;
+    await this.#pendingWrite;
     const deletion = client.txn().then(operation.delete(this.key));
     await repeat(() => deletion.commit({ signal: this.lost }), { clock, signal: this.lost });
   }
 
-  async #decided(plan: TransactionPlan): Promise<TransactionResult> {
+  async #commitUntilResponse(plan: TransactionPlan): Promise<TransactionResult> {
     const { clock } = this.dependencies;
-    const options = { signal: this.lost, decideMs: Infinity };
+    const options: CommitOptions = { signal: this.lost, decideMs: Infinity };
     for (;;) {
-      // If it stays undecided, its marker has expired, so it can't take effect any more.
+      // If the outcome stays unknown, the commit marker has expired, so the transaction can't take effect any more.
       const decision = await repeat(() => commitWithKnownOutcome(plan, options, this.dependencies), {
         clock,
         signal: this.lost,
@@ -94,11 +93,11 @@ class SharedLease implements ClaimLease {
   }
 }
 
-/** Writes with the session's lease. A contender that gives up doesn't wait for the decision. */
+/** A store that writes with the session's lease. A contender that gives up doesn't wait for the outcome of its write. */
 class SessionStore extends RepeatingStore {
   constructor(
     private readonly giveUp: AbortSignal,
-    private readonly lease: SharedLease,
+    private readonly lease: SessionLeaseShare,
     dependencies: RecipeDependencies,
   ) {
     super(giveUp, dependencies);

@@ -21,15 +21,15 @@ export class Session implements AsyncDisposable {
   readonly #lease: Lease;
   readonly #dependencies: RecipeDependencies;
   /** Aborted when the session was lost or closed. */
-  readonly #over = new AbortController();
+  readonly #ended = new AbortController();
 
   constructor(lease: Lease, dependencies: SessionDependencies) {
     this.#lease = lease;
-    const claims = new SessionClaims(lease, this.#over.signal, dependencies);
+    const claims = new SessionClaims(lease, this.#ended.signal, dependencies);
     const { client, clock, keySpace, failure } = dependencies;
     this.#dependencies = { client, clock, keySpace, failure, claims };
-    setMaxListeners(0, this.#over.signal); // each lock listens
-    const lost = (): void => this.#over.abort(lease.lost.reason);
+    setMaxListeners(0, this.#ended.signal); // each lock listens
+    const lost = (): void => this.#ended.abort(lease.lost.reason);
     lease.lost.addEventListener("abort", lost, { once: true });
     if (lease.lost.aborted) lost();
   }
@@ -68,7 +68,7 @@ export class Session implements AsyncDisposable {
    * their `lost` signal, because their holders may not know of it. Idempotent.
    */
   close(): Promise<void> {
-    this.#over.abort(new Error("the session was closed"));
+    this.#ended.abort(new Error("the session was closed"));
     return this.#lease.revoke();
   }
 

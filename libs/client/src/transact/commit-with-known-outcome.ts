@@ -38,7 +38,7 @@ import {
 import type { WatchEvent, WatchOptions } from "../watch/watch";
 import { isDenial, type Marker, type Markers } from "./markers";
 
-/** The calls that a decided commit makes. */
+/** The client's calls that `commitWithKnownOutcome` makes. */
 export interface CommitClient {
   txn(): TransactionBuilder<CallOptions, TransactionResult>;
 }
@@ -53,7 +53,7 @@ export interface CommitDependencies {
   readonly randomId: () => bigint;
 }
 
-/** What became of a transaction. */
+/** The outcome of a transaction. */
 export type Decision =
   /** The conditions were compared, and the response came. */
   | { readonly kind: "answered"; readonly result: TransactionResult }
@@ -63,21 +63,22 @@ export type Decision =
   | { readonly kind: "never" };
 
 export interface CommitOptions extends Pick<CallOptions, "signal"> {
-  /** Which attempt of its operation this is: see `step`. Default: the first. */
+  /** Which attempt of its operation this is: see `stepOptions`. Default: the first. */
   readonly attempts?: number;
-  /**
-   * Milliseconds in which an unanswered transaction has to be decided. Default: 20,000. After a minute the marker has expired:
-   * it is still unknown whether the transaction took effect, but it can't do so any more.
-   */
+  /** How many milliseconds to spend on finding the outcome of a transaction whose response was lost. Default: 20,000. After a minute the marker has expired: it is still unknown whether the transaction took effect, but it can't do so any more. */
   readonly decideMs?: number | undefined;
   /** Called if the response is lost. Returns the signal that ends the search for the outcome. Default: `signal` ends that too. */
   readonly unanswered?: () => AbortSignal;
 }
 
-/** Makes a transaction just before it is sent. @param proof Holds once this transaction has taken effect, until its response has come. */
+/**
+ * Builds a transaction just before it is sent.
+ *
+ * @param proof A condition that holds once this transaction has taken effect, until its response has arrived.
+ */
 export type PlanOf = (marker: Marker, proof: Condition) => TransactionPlan;
 
-const DECIDE_MS = 20_000;
+const DEFAULT_RESOLVE_TIMEOUT_MS = 20_000;
 
 /**
  * Commits a transaction together with a marker, and returns what became of it.
@@ -85,26 +86,26 @@ const DECIDE_MS = 20_000;
  * @throws {QuorateError} `definite`: the cluster refused it. `unknown`: it was not decided in time.
  */
 export async function commitWithKnownOutcome(
-  planOf: TransactionPlan | PlanOf,
+  planOrBuilder: TransactionPlan | PlanOf,
   options: CommitOptions,
   dependencies: CommitDependencies,
-  isRepeated = false,
+  isRetry = false,
 ): Promise<Decision> {
   const { client, markers, randomId } = dependencies;
   const marker = await markers.take(options.signal);
-  const attempt = randomId().toString(36);
-  const { isUnchanged, holds, put, get } = markerSteps(marker);
-  const plan = typeof planOf === "function" ? planOf(marker, holds(attempt)) : planOf;
+  const attemptId = randomId().toString(36);
+  const { isUnchanged, holds, put, get } = markerOperations(marker);
+  const plan = typeof planOrBuilder === "function" ? planOrBuilder(marker, holds(attemptId)) : planOrBuilder;
   try {
     const answer = await client
       .txn()
       .if(...plan.conditions, isUnchanged)
-      .then(...plan.then, put(attempt))
+      .then(...plan.then, put(attemptId))
       .else(...plan.otherwise, get)
       .commit({ ...step(options.attempts), signal: options.signal });
     const result = { ...answer, results: answer.results.slice(0, -1) };
     if (answer.succeeded) marker.revision = answer.revision;
-    else if ((keyOf(answer)?.modRevision ?? 0) !== marker.revision) {
+    else if ((lastReadKey(answer)?.modRevision ?? 0) !== marker.revision) {
       markers.deleted(marker);
       return { kind: "never" };
     }
@@ -112,7 +113,7 @@ export async function commitWithKnownOutcome(
     return { kind: "answered", result };
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    if (error.outcome === "unknown") return decide(marker, attempt, options, error, dependencies);
+    if (error.outcome === "unknown") return resolveUnknownOutcome(marker, attemptId, options, error, dependencies);
     // The lease of the marker or one of the caller's is gone.
     if (error.code === "NOT_FOUND") markers.deleted(marker);
     else {
@@ -120,8 +121,8 @@ export async function commitWithKnownOutcome(
       if (!isDenial(error)) throw error;
       await moveMarkers(error, marker, options, dependencies);
     }
-    if (isRepeated) throw error;
-    return commitWithKnownOutcome(planOf, options, dependencies, true);
+    if (isRetry) throw error;
+    return commitWithKnownOutcome(planOrBuilder, options, dependencies, true);
   }
 }
 
@@ -147,49 +148,50 @@ async function moveMarkers(
   throw new AccessError(denial.reason, denial.code, message);
 }
 
-async function decide(
+/** Finds the outcome of a transaction whose response was lost. It first fences that transaction, so that it can't take effect later. */
+async function resolveUnknownOutcome(
   marker: Marker,
-  attempt: string,
+  attemptId: string,
   options: CommitOptions,
   cause: QuorateError,
   dependencies: CommitDependencies,
 ): Promise<Decision> {
   const { client, markers, clock } = dependencies;
-  const { decideMs = DECIDE_MS } = options;
+  const { decideMs = DEFAULT_RESOLVE_TIMEOUT_MS } = options;
   const signal = options.unanswered?.() ?? options.signal;
-  const { isUnchanged, put, get } = markerSteps(marker);
-  const never = `not ${attempt}`;
-  const exclude = client.txn().if(isUnchanged).then(put(never)).else(get);
+  const { isUnchanged, put, get } = markerOperations(marker);
+  const fenceValue = `not ${attemptId}`;
+  const fence = client.txn().if(isUnchanged).then(put(fenceValue)).else(get);
   let answer: TransactionResult;
   try {
     const commit = (attempts: number): Promise<TransactionResult> =>
-      exclude.commit({ ...step(attempts), signal });
+      fence.commit({ ...step(attempts), signal });
     answer = await repeat(commit, { clock, signal, forMs: decideMs });
   } catch {
     throw cause;
   }
-  const found = keyOf(answer);
+  const markerKey = lastReadKey(answer);
   // Somebody else has deleted or changed the marker, before the transaction or after it.
-  if (!answer.succeeded && found?.text !== attempt && found?.text !== never) {
+  if (!answer.succeeded && markerKey?.text !== attemptId && markerKey?.text !== fenceValue) {
     markers.deleted(marker);
     throw cause;
   }
-  const excludedAt = found?.modRevision ?? answer.revision;
-  let appliedAt = found?.text === attempt ? found.modRevision : undefined;
+  const fencedAt = markerKey?.modRevision ?? answer.revision;
+  let appliedAt = markerKey?.text === attemptId ? markerKey.modRevision : undefined;
   if (appliedAt === undefined && marker.revision === 0) {
-    const deadline = { signal, timeoutMs: Math.min(decideMs, DECIDE_MS) };
+    const deadline = { signal, timeoutMs: Math.min(decideMs, DEFAULT_RESOLVE_TIMEOUT_MS) };
     appliedAt = await withDeadline(deadline, dependencies, (ended) =>
-      findInHistory(marker, { attempt, before: excludedAt, signal: ended }, dependencies),
+      findInHistory(marker, { attempt: attemptId, before: fencedAt, signal: ended }, dependencies),
     ).catch(() => Promise.reject(cause));
   }
-  marker.revision = excludedAt;
+  marker.revision = fencedAt;
   markers.giveBack(marker);
   if (appliedAt === undefined) return { kind: "never" };
   return { kind: "applied", header: { ...answer.header, revision: appliedAt } };
 }
 
 /**
- * A new marker that is missing proves nothing: the transaction may have written it, and another client may have deleted it since.
+ * Searches the history of a new marker. That it is missing proves nothing: the transaction may have written it, and another client may have deleted it since.
  *
  * @returns The revision at which the attempt wrote the marker, if it did.
  * @throws The history is compacted, or can't be read in time.
@@ -214,7 +216,7 @@ async function findInHistory(
  * Returns the condition and the operations for a marker. Its key lies outside of all namespaces, so that it doesn't show up among the
  * caller's keys.
  */
-function markerSteps({ key, lease, revision }: Marker): {
+function markerOperations({ key, lease, revision }: Marker): {
   readonly isUnchanged: Condition;
   readonly holds: (attempt: string) => Condition;
   readonly put: (attempt: string) => Operation;
@@ -230,7 +232,7 @@ function markerSteps({ key, lease, revision }: Marker): {
 }
 
 /** Returns the key that the last operation has read. */
-function keyOf({ results }: TransactionResult): KeyValue | undefined {
+function lastReadKey({ results }: TransactionResult): KeyValue | undefined {
   const last: OperationResult | undefined = results.at(-1);
   return last?.kind === "range" ? last.keyValues[0] : undefined;
 }

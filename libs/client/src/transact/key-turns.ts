@@ -2,70 +2,69 @@ import { maxOf, type Clock, type Scheduler, type Timer } from "@quorate/base";
 import { untilAborted } from "../calls/abort";
 import type { SentWrite } from "./sent-write";
 
-/** The place of one call in the lines of its keys. */
-interface Place {
+/** One call's entry in the queues of its keys. */
+interface KeyWaiter {
   readonly keys: Set<string>;
-  /** The call has only read its key so far, and may never write it. */
+  /** True if the call has only read its key so far, and may never write it. */
   isReader: boolean;
-  /** Set while its commit is on its way, and the next call may run on its result. */
+  /** Set while the call's commit is in flight, so that the next call may run speculatively on its result. */
   sent: SentWrite | undefined;
-  /** See {@link TurnOptions.mayFollow}. */
+  /** See {@link KeyTicketOptions.maySpeculate}. */
   readonly mayFollow: boolean;
-  /** Called when it is this place's turn, or when the place is given up. */
+  /** Called when the waiter may proceed, or is removed from its queues. */
   wake: () => void;
 }
 
-interface Line {
-  readonly places: Set<Place>;
+/** The calls that wait for one key, in order. */
+interface KeyQueue {
+  readonly places: Set<KeyWaiter>;
   /** The time of the last write. */
   movedAt: number;
-  /** How many commits may be on their way behind the first. Each success adds one, so failures never waste more work than was useful. */
+  /** The pipelining window: how many commits may be in flight behind the first. Each success adds one, so failures never waste more work than was useful. */
   window: number;
 }
 
 const WINDOW_MAX = 128;
 
 /**
- * Lines in which the calls of one client wait for a key that they all want to change.
+ * Per-key queues in which the transactions of one client wait for a key that they all want to change.
  *
- * The lines only save attempts: the cluster still compares what each call has read. So a call may always go on without its turn.
- * A call joins all its lines at once, so two calls never wait for each other. A call that waits to read also has its turn when all calls
- * before it have sent their commits: see `sent-write.ts`.
+ * The queues only save attempts: the cluster still compares what each call has read. So a call may always proceed out of order. A call joins all its queues at once, so two calls never deadlock. A call that waits to read may also proceed when all calls before it have sent their commits: see `speculative-read.ts`.
  */
 export class KeyTurns {
-  readonly #lines = new Map<string, Line>();
+  readonly #queues = new Map<string, KeyQueue>();
   /** The keys whose values have arrived in this turn of the event loop. */
   readonly #justRead = new Set<string>();
 
   constructor(private readonly scheduler: Scheduler) {}
 
   isBusy(key: string): boolean {
-    return this.#lines.has(key);
+    return this.#queues.has(key);
   }
 
-  isFirst(place: Place): boolean {
-    return [...place.keys].every((key) => first(this.#lines.get(key)) === place);
+  isFirst(waiter: KeyWaiter): boolean {
+    return [...waiter.keys].every((key) => firstWaiter(this.#queues.get(key)) === waiter);
   }
 
-  /** Returns the write on whose result a place may run now. */
-  sentBefore(place: Place, key: string): SentWrite | undefined {
-    const line = this.#lines.get(key);
-    const next = line && nextIn(line);
-    return next?.place === place && place.mayFollow ? next.behind : undefined;
+  /** Returns the in-flight write on whose result a waiter may run now, if there is one. */
+  sentBefore(waiter: KeyWaiter, key: string): SentWrite | undefined {
+    const queue = this.#queues.get(key);
+    const next = queue && nextWaiter(queue);
+    return next?.place === waiter && waiter.mayFollow ? next.behind : undefined;
   }
 
-  /** Wakes the next place of a line, if it has its turn. */
+  /** Wakes the next waiter of a key's queue, if it may proceed. */
   advance(key: string): void {
-    const line = this.#lines.get(key);
-    const { place, behind } = (line && nextIn(line)) ?? {};
-    if (place === undefined) return;
-    if (behind === undefined ? this.isFirst(place) : place.isReader && place.mayFollow) place.wake();
+    const queue = this.#queues.get(key);
+    const { place: waiter, behind } = (queue && nextWaiter(queue)) ?? {};
+    if (waiter === undefined) return;
+    if (behind === undefined ? this.isFirst(waiter) : waiter.isReader && waiter.mayFollow) waiter.wake();
   }
 
-  /** Lets the calls of a line wait for each other's commits again, for so many successes. */
+  /** Turns pipelining off for a key until this many commits have succeeded. */
   slowDown(key: string, successes: number): void {
-    const line = this.#lines.get(key);
-    if (line !== undefined) line.window = Math.min(line.window, 1 - successes);
+    const queue = this.#queues.get(key);
+    if (queue !== undefined) queue.window = Math.min(queue.window, 1 - successes);
   }
 
   /** Lets the first of the calls that have read a key together run ahead, so that the others see whether it writes the key. */
@@ -75,78 +74,78 @@ export class KeyTurns {
     this.#justRead.add(key);
   }
 
-  moved(place: Place, now: number): void {
-    for (const key of place.keys) {
-      const line = this.#lines.get(key)!;
-      line.movedAt = now;
-      line.window = Math.min(WINDOW_MAX, line.window + 1);
+  moved(waiter: KeyWaiter, now: number): void {
+    for (const key of waiter.keys) {
+      const queue = this.#queues.get(key)!;
+      queue.movedAt = now;
+      queue.window = Math.min(WINDOW_MAX, queue.window + 1);
     }
   }
 
-  lastMove(place: Place): number {
-    return maxOf([...place.keys].map((key) => this.#lines.get(key)!.movedAt));
+  lastMove(waiter: KeyWaiter): number {
+    return maxOf([...waiter.keys].map((key) => this.#queues.get(key)!.movedAt));
   }
 
-  join(place: Place, key: string): void {
-    if (!this.#lines.has(key)) this.#lines.set(key, { places: new Set(), movedAt: -Infinity, window: 0 });
-    this.#lines.get(key)!.places.add(place);
-    place.keys.add(key);
+  join(waiter: KeyWaiter, key: string): void {
+    if (!this.#queues.has(key)) this.#queues.set(key, { places: new Set(), movedAt: -Infinity, window: 0 });
+    this.#queues.get(key)!.places.add(waiter);
+    waiter.keys.add(key);
   }
 
-  leave(place: Place, key: string): void {
-    const { places } = this.#lines.get(key)!;
-    place.keys.delete(key);
-    places.delete(place);
-    if (places.size === 0) this.#lines.delete(key);
+  leave(waiter: KeyWaiter, key: string): void {
+    const { places: waiters } = this.#queues.get(key)!;
+    waiter.keys.delete(key);
+    waiters.delete(waiter);
+    if (waiters.size === 0) this.#queues.delete(key);
     else this.advance(key);
   }
 
-  /** Lets all who wait to read a key go on at once. Otherwise readers would stay in line long after the last write. */
+  /** Releases all calls that only wait to read a key. Otherwise readers would stay queued long after the last write. */
   dismissReaders(key: string): void {
-    for (const place of [...(this.#lines.get(key)?.places ?? [])].reverse()) {
-      if (!place.isReader) continue;
-      this.leave(place, key);
-      place.wake();
+    for (const waiter of [...(this.#queues.get(key)?.places ?? [])].reverse()) {
+      if (!waiter.isReader) continue;
+      this.leave(waiter, key);
+      waiter.wake();
     }
   }
 }
 
 export interface TurnOptions {
-  /** After this time the call stops waiting, and goes on without its turn. */
+  /** After this time the call stops waiting, and proceeds out of order. */
   readonly timeoutMs: number;
-  /** The timeout begins anew with each write of a call that stands before this one, up to this time in all. */
+  /** The upper bound of the total wait. `timeoutMs` restarts with each write of a call that is ahead of this one. */
   readonly timeoutMsMax: number;
   readonly signal: AbortSignal | undefined;
   /** Called when the call has to wait for others. */
   readonly waits: () => void;
-  /** Whether the function may run on the result of a commit that is still on its way. It then runs again if that fails. */
+  /** Whether the function may run on the result of a commit that is still in flight. It runs again if that commit fails. */
   readonly mayFollow: boolean;
 }
 
-/** The turn of one call. Disposing of it lets the next call go. */
+/** One call's position in the queues of its keys. Disposing of it lets the next call proceed. */
 export class Turn implements Disposable {
-  readonly #place: Place;
-  readonly #endMax: number;
-  #end: number;
+  readonly #waiter: KeyWaiter;
+  readonly #deadlineMax: number;
+  #deadline: number;
 
   constructor(
     private readonly options: TurnOptions,
     private readonly dependencies: { readonly turns: KeyTurns; readonly clock: Clock },
   ) {
-    const { mayFollow } = options;
-    this.#place = { keys: new Set(), isReader: false, sent: undefined, mayFollow, wake: () => {} };
+    const { mayFollow: maySpeculate } = options;
+    this.#waiter = { keys: new Set(), isReader: false, sent: undefined, mayFollow: maySpeculate, wake: () => {} };
     const now = dependencies.clock.now();
-    this.#end = now + options.timeoutMs;
-    this.#endMax = now + options.timeoutMsMax;
+    this.#deadline = now + options.timeoutMs;
+    this.#deadlineMax = now + options.timeoutMsMax;
   }
 
   /** The time after which the call starts no attempt and no read. */
   get end(): number {
-    return this.#end;
+    return this.#deadline;
   }
 
   get isHeld(): boolean {
-    return this.#place.keys.size > 0;
+    return this.#waiter.keys.size > 0;
   }
 
   /**
@@ -156,112 +155,113 @@ export class Turn implements Disposable {
    * @throws {QuorateError} CANCELLED
    */
   async waitToRead(key: string): Promise<SentWrite | undefined> {
-    const { turns } = this.dependencies;
-    const place = this.#place;
+    const { turns: keyQueues } = this.dependencies;
+    const waiter = this.#waiter;
     this.#leaveAllBut([key]);
-    place.isReader = true;
-    turns.join(place, key);
-    // A commit that has woken this place may have failed since.
-    while (this.isHeld && !turns.isFirst(place)) {
-      const sent = turns.sentBefore(place, key);
+    waiter.isReader = true;
+    keyQueues.join(waiter, key);
+    // The commit that woke this waiter may have failed since.
+    while (this.isHeld && !keyQueues.isFirst(waiter)) {
+      const sent = keyQueues.sentBefore(waiter, key);
       if (sent !== undefined) return sent;
       await this.#wait();
     }
     return undefined;
   }
 
-  /** Lets the next call in the line of `key` run on the result of this call's commit. `undefined`: that commit has failed. */
+  /** Lets the next call in the queue of `key` run on the result of this call's commit. `undefined` means that the commit has failed. */
   sent(key: string, write: SentWrite | undefined): void {
-    this.#place.sent = write;
-    this.#place.isReader = false;
+    this.#waiter.sent = write;
+    this.#waiter.isReader = false;
     this.dependencies.turns.advance(key);
   }
 
   /**
-   * Gets the turn for the keys that the call changes.
+   * Waits until the call is at the head of the queues of all keys that it changes.
    *
    * @returns Whether other calls went first.
    * @throws {QuorateError} CANCELLED
    */
   async waitToWrite(keys: readonly string[]): Promise<boolean> {
-    const { turns } = this.dependencies;
-    const place = this.#place;
+    const { turns: keyQueues } = this.dependencies;
+    const waiter = this.#waiter;
     this.#leaveAllBut(keys);
-    place.isReader = false;
-    if (keys.some((key) => !place.keys.has(key) && turns.isBusy(key))) this.pass();
-    for (const key of keys) turns.join(place, key);
-    if (turns.isFirst(place)) return false;
+    waiter.isReader = false;
+    if (keys.some((key) => !waiter.keys.has(key) && keyQueues.isBusy(key))) this.pass();
+    for (const key of keys) keyQueues.join(waiter, key);
+    if (keyQueues.isFirst(waiter)) return false;
     await this.#wait();
     return true;
   }
 
-  /** Tells the calls that wait that their line moves. */
+  /** Records a successful write, which extends the timeouts of the calls that wait behind this one. */
   wrote(): void {
-    this.dependencies.turns.moved(this.#place, this.dependencies.clock.now());
+    this.dependencies.turns.moved(this.#waiter, this.dependencies.clock.now());
   }
 
-  /** Lets the next call go. */
+  /** Leaves all queues, so that the next call can proceed. */
   pass(): void {
-    for (const key of [...this.#place.keys]) this.dependencies.turns.leave(this.#place, key);
+    for (const key of [...this.#waiter.keys]) this.dependencies.turns.leave(this.#waiter, key);
   }
 
   [Symbol.dispose](): void {
     this.#leaveAllBut([]);
-    this.#place.wake(); // a read that the function hasn't awaited may still wait
+    this.#waiter.wake(); // a read that the function hasn't awaited may still wait
   }
 
   #leaveAllBut(keys: readonly string[]): void {
-    const { turns } = this.dependencies;
-    const place = this.#place;
-    const wasOnlyReading = place.isReader && turns.isFirst(place);
-    for (const key of [...place.keys]) {
+    const { turns: keyQueues } = this.dependencies;
+    const waiter = this.#waiter;
+    const wasOnlyReading = waiter.isReader && keyQueues.isFirst(waiter);
+    for (const key of [...waiter.keys]) {
       if (keys.includes(key)) continue;
-      if (wasOnlyReading) turns.dismissReaders(key);
-      else turns.leave(place, key);
+      if (wasOnlyReading) keyQueues.dismissReaders(key);
+      else keyQueues.leave(waiter, key);
     }
   }
 
   async #wait(): Promise<void> {
-    const { clock, turns } = this.dependencies;
-    const { timeoutMs, signal, waits } = this.options;
-    waits();
-    const woken = new Promise<void>((resolve) => (this.#place.wake = resolve));
-    const prolong = (): void => {
-      this.#end = Math.min(this.#endMax, Math.max(this.#end, turns.lastMove(this.#place) + timeoutMs));
+    const { clock, turns: keyQueues } = this.dependencies;
+    const { timeoutMs, signal, waits: onWait } = this.options;
+    onWait();
+    const woken = new Promise<void>((resolve) => (this.#waiter.wake = resolve));
+    const extendDeadline = (): void => {
+      this.#deadline = Math.min(this.#deadlineMax, Math.max(this.#deadline, keyQueues.lastMove(this.#waiter) + timeoutMs));
     };
     let timer: Timer | undefined;
     const check = (): void => {
-      prolong();
-      const restMs = this.#end - clock.now();
-      if (restMs > 0) return void (timer = clock.setTimer(restMs, check));
+      extendDeadline();
+      const remainingMs = this.#deadline - clock.now();
+      if (remainingMs > 0) return void (timer = clock.setTimer(remainingMs, check));
       this.pass();
-      this.#place.wake();
+      this.#waiter.wake();
     };
     check();
     try {
       await untilAborted(woken, signal);
-      prolong();
+      extendDeadline();
     } finally {
       timer?.cancel();
     }
   }
 }
 
-/** Returns the first place whose commit isn't on its way, with the write just before it; `undefined` if the window is full. */
-function nextIn({
-  places,
+/** Returns the first waiter whose commit isn't in flight, with the write just before it. Returns `undefined` if the pipelining window is full. */
+function nextWaiter({
+  places: waiters,
   window,
-}: Line): { readonly place: Place; readonly behind: SentWrite | undefined } | undefined {
-  let [behind, count]: [SentWrite | undefined, number] = [undefined, 0];
-  for (const place of places) {
-    if (place.sent === undefined) return { place, behind };
-    behind = place.sent;
+}: KeyQueue): { readonly place: KeyWaiter; readonly behind: SentWrite | undefined } | undefined {
+  let behind: SentWrite | undefined;
+  let count = 0;
+  for (const waiter of waiters) {
+    if (waiter.sent === undefined) return { place: waiter, behind };
+    behind = waiter.sent;
     count = count + 1;
     if (count > window) break;
   }
   return undefined;
 }
 
-function first(line: Line | undefined): Place | undefined {
-  return line?.places.values().next().value;
+function firstWaiter(queue: KeyQueue | undefined): KeyWaiter | undefined {
+  return queue?.places.values().next().value;
 }

@@ -7,10 +7,7 @@ import { step } from "../policy/retries";
 import type { LeaseGrant, LeaseRenewal, TransactionResult } from "../values/results";
 import { untilAborted } from "../calls/abort";
 
-/**
- * A key that a transaction changes together with the caller's keys. If the response is lost, it tells whether the transaction
- * took effect. One transaction at a time uses it.
- */
+/** A commit marker: a key that a transaction writes together with the caller's keys. If the response is lost, it shows whether the transaction took effect. One transaction at a time uses it. */
 export interface Marker {
   readonly key: string;
   /** The beginning of the key. Reservations are kept there too. */
@@ -22,27 +19,27 @@ export interface Marker {
   revision: number;
 }
 
-/** The markers of clients without a user, and of users who have no right to a prefix of their own. */
+/** The marker prefix of clients without a user, and of users who have no permission for a prefix of their own. */
 export const SHARED_PREFIX = "quorate/transactions/";
 /** Markers are deleted after this time. Their lease is never renewed. */
 const TTL_SECONDS = 60;
-/** For so long a marker must exist when a transaction gets it. The transaction is decided in less. */
-const NEEDED_MS = 40_000;
+/** The least lifetime that a marker must have left when a transaction gets it. Finding the transaction's outcome takes less. */
+const LIFETIME_MS_MIN = 40_000;
 /** The longest wait for a lease, so that a call fails if the cluster can't be reached at all. */
-const GRANT_MS = 10_000;
-/** For so long after `keepReady` an idle client has a lease for its next marker. Later it costs nothing again. */
-const READY_MS = 600_000;
-/** The lease is replaced so long before it would be too old. */
-const AHEAD_MS = 2000;
+const GRANT_RETRY_MS = 10_000;
+/** How long after `keepReady` an idle client keeps a lease ready for its next marker. After that, it sends no more requests. */
+const KEEP_READY_MS = 600_000;
+/** A lease that is kept ready is refreshed this long before it would be too old to use. */
+const REFRESH_AHEAD_MS = 2000;
 
 interface MarkerLease {
   readonly id: bigint;
-  /** On the client's clock, and never later than in the cluster. */
+  /** When the lease expires, on the client's clock. It is never later than the expiry in the cluster. */
   endsAt: number;
   /** Markers that no transaction uses. */
   readonly free: Marker[];
   made: number;
-  /** The newest revision that is known to have passed. */
+  /** The newest revision that the store is known to have reached. */
   revision: number;
 }
 
@@ -52,12 +49,12 @@ interface MarkerClient {
   txn(): TransactionBuilder<CallOptions, TransactionResult>;
 }
 
-/** The markers of a client. There are as many as it has had transactions at once. */
+/** The pool of a client's commit markers. It holds as many as the client has had concurrent transactions. */
 export class Markers {
   #lease: MarkerLease | undefined;
   #granting: Promise<void> | undefined;
-  /** `undefined`: the user's own prefix has not been tried yet. */
-  #isSharing: boolean | undefined;
+  /** Whether markers use `SHARED_PREFIX`. `undefined` until the user's own prefix has been tried. */
+  #usesSharedPrefix: boolean | undefined;
   #readyUntil = 0;
   /** Set while the lease is kept ready. */
   #timer: Timer | undefined;
@@ -73,13 +70,13 @@ export class Markers {
 
   /** A revision that the store had at most 20 s ago. `undefined` if the next transaction has to wait for a lease. */
   get recentRevision(): number | undefined {
-    return this.#spareMs < 0 ? undefined : this.#lease!.revision;
+    return this.#usableMs < 0 ? undefined : this.#lease!.revision;
   }
 
-  /** Spares the next transaction the grant of a lease, also after a pause. */
+  /** Keeps a lease ready, so that the next transaction need not wait for a grant, even after an idle period. */
   keepReady(): void {
-    this.#readyUntil = this.clock.now() + READY_MS;
-    if (this.#timer === undefined) this.#prepareLater();
+    this.#readyUntil = this.clock.now() + KEEP_READY_MS;
+    if (this.#timer === undefined) this.#scheduleRefresh();
   }
 
   close(): void {
@@ -97,18 +94,18 @@ export class Markers {
 
   /** Makes the next markers begin with one of `prefixes`. */
   moveTo(prefix: string): void {
-    this.#isSharing = prefix === SHARED_PREFIX;
+    this.#usesSharedPrefix = prefix === SHARED_PREFIX;
   }
 
   /** Whether the user may read and write keys below `prefix`. Nothing is written, because no key has the revision that is compared. */
   async mayUse(prefix: string, options: CallOptions): Promise<boolean> {
     const key = `${prefix}0/0`;
-    const tried = this.client()
+    const probe = this.client()
       .txn()
       .if(compare.modRevision(key, "=", Number.MAX_SAFE_INTEGER))
       .then(operation.put(key, ""))
       .commit(options);
-    return tried.then(
+    return probe.then(
       () => true,
       (error: unknown) => (isDenial(error) ? false : Promise.reject(error as Error)),
     );
@@ -116,9 +113,9 @@ export class Markers {
 
   /** @throws {QuorateError} The cluster grants no lease, or the signal was aborted. */
   async take(signal?: AbortSignal): Promise<Marker> {
-    while (this.#spareMs < 0) await untilAborted(this.#grantOnce(), signal);
+    while (this.#usableMs < 0) await untilAborted(this.#grantOnce(), signal);
     const lease = this.#lease!;
-    const prefix = this.#isSharing === true ? SHARED_PREFIX : this.prefixes[0];
+    const prefix = this.#usesSharedPrefix === true ? SHARED_PREFIX : this.prefixes[0];
     const marker = lease.free.pop();
     if (marker?.prefix === prefix) return marker;
     lease.made += 1;
@@ -145,25 +142,25 @@ export class Markers {
   }
 
   /** The milliseconds for which new transactions may still use the lease. */
-  get #spareMs(): number {
-    return (this.#lease?.endsAt ?? -Infinity) - this.clock.now() - NEEDED_MS;
+  get #usableMs(): number {
+    return (this.#lease?.endsAt ?? -Infinity) - this.clock.now() - LIFETIME_MS_MIN;
   }
 
-  #prepareLater(): void {
+  #scheduleRefresh(): void {
     if (this.#isClosed) return;
     const stop = (): void => void (this.#timer = undefined);
-    this.#timer = this.clock.setTimer(Math.max(0, this.#spareMs - AHEAD_MS), () => {
+    this.#timer = this.clock.setTimer(Math.max(0, this.#usableMs - REFRESH_AHEAD_MS), () => {
       if (this.clock.now() > this.#readyUntil) return stop();
       // After a failure, the next transaction asks for a lease itself.
-      this.inBackground(() => this.#prepare()).then(() => this.#prepareLater(), stop);
+      this.inBackground(() => this.#refreshLease()).then(() => this.#scheduleRefresh(), stop);
     });
   }
 
-  /** A lease without markers is renewed, because that writes nothing to the log. */
-  async #prepare(): Promise<void> {
+  /** Refreshes the lease that is kept ready. One without markers is renewed and not replaced, because a renewal writes nothing to the Raft log. */
+  async #refreshLease(): Promise<void> {
     const lease = this.#lease;
     const sentAt = this.clock.now();
-    if (this.#spareMs > AHEAD_MS) return;
+    if (this.#usableMs > REFRESH_AHEAD_MS) return;
     if (lease?.made === 0) {
       const onHeader = ({ revision }: { readonly revision: number }): void =>
         void (lease.revision = revision);
@@ -187,12 +184,12 @@ export class Markers {
         ...step(attempts),
         onHeader: (header) => (revision = header.revision),
       });
-      // A transaction must not be the first to try: if its refusal were lost, nothing could tell its outcome.
-      const [own] = this.prefixes;
-      if (own !== SHARED_PREFIX) this.#isSharing ??= !(await this.mayUse(own, step(attempts)));
+      // Test the permission for the user's own prefix now. If a transaction were the first to try and its rejection were lost, nothing could tell its outcome.
+      const [userPrefix] = this.prefixes;
+      if (userPrefix !== SHARED_PREFIX) this.#usesSharedPrefix ??= !(await this.mayUse(userPrefix, step(attempts)));
       this.#lease = { id, endsAt: sentAt + ttlSeconds * 1000, free: [], made: 0, revision };
     };
-    await repeat(grant, { clock: this.clock, forMs: GRANT_MS });
+    await repeat(grant, { clock: this.clock, forMs: GRANT_RETRY_MS });
   }
 }
 

@@ -11,28 +11,26 @@ const KEYS_MAX = 4;
 const RESERVED_MS_MAX = 5000;
 
 export interface ReservationKeys {
-  /** What the attempt has read and changes. */
+  /** The keys that the attempt has read and changes. */
   readonly changed: readonly string[];
-  /** All that it has read. */
+  /** All keys that the attempt has read. */
   readonly read: readonly string[];
 }
 
 /**
- * Lets a call that keeps losing ask the calls of all clients of its user to wait for one attempt. Without it, a slow function would never
- * win against fast ones.
+ * Prevents starvation: a call that keeps losing conflicts asks the calls of all clients of its user to wait for one attempt. Without it, a slow function would never win against fast ones.
  *
- * The reservation is a key that holds a number of milliseconds. A commit that finds a new one fails, and its call waits that
- * long. After that the call ignores it, so a client that dies with a reservation stops nobody.
+ * The reservation is a key that holds a number of milliseconds. A commit that finds a new one fails, and its call waits that long. After that the call ignores it, so a client that dies with a reservation blocks nobody.
  */
 export class Reservation {
   /** Whether this call has reserved its keys for the next attempt. */
   isHeld = false;
   /** The call has made or waited out all reservations up to this revision. */
   #knownRevision = 0;
-  /** The reservations that the last commit has asked about. */
-  #asked: readonly string[] = [];
+  /** The reservation keys that the last commit has checked. */
+  #checkedKeys: readonly string[] = [];
   /** The reservations that the next commit deletes if it succeeds. */
-  #spent: readonly string[] = [];
+  #keysToDelete: readonly string[] = [];
 
   /**
    * Adds the steps for reservations to a commit.
@@ -45,31 +43,35 @@ export class Reservation {
     { prefix, lease }: Marker,
     reserveMs: number | undefined,
   ): TransactionPlan {
-    const respected = reservationsOf(changed, prefix);
-    const asked = reserveMs === undefined ? respected : reservationsOf([...changed, ...read], prefix);
-    this.#asked = asked;
-    const otherwise = asked.map((key) => operation.get(key));
+    const respected = reservationKeysFor(changed, prefix);
+    const checkedKeys = reserveMs === undefined ? respected : reservationKeysFor([...changed, ...read], prefix);
+    this.#checkedKeys = checkedKeys;
+    const otherwise = checkedKeys.map((key) => operation.get(key));
     if (reserveMs !== undefined) {
       const value = `${Math.ceil(Math.min(RESERVED_MS_MAX, reserveMs))}`;
-      const conditions = asked.map((key) => this.#isFree(key));
-      const then = asked.map((key) => operation.put(key, value, { lease }));
+      const conditions = checkedKeys.map((key) => this.#isFree(key));
+      const then = checkedKeys.map((key) => operation.put(key, value, { lease }));
       otherwise.push(operation.txn({ conditions, then, otherwise: [] }));
     }
     return {
       conditions: [...plan.conditions, ...respected.map((key) => outside(this.#isFree(key)))],
-      then: [...plan.then, ...this.#spent.map((key) => outside(operation.delete(key)))],
+      then: [...plan.then, ...this.#keysToDelete.map((key) => outside(operation.delete(key)))],
       otherwise: otherwise.map(outside),
     };
   }
 
-  /** Takes the response of a commit that has failed. @returns The milliseconds that other calls have asked for. */
+  /**
+   * Processes the response of a commit whose conditions failed. Returns how many milliseconds other calls have reserved.
+   *
+   * @returns The milliseconds that other calls have asked for.
+   */
   failed({ results, revision }: TransactionResult): number {
-    const found = results.flatMap((result) => (result.kind === "range" ? result.keyValues : []));
-    const fresh = found.filter(({ modRevision }) => modRevision > this.#knownRevision);
+    const reservations = results.flatMap((result) => (result.kind === "range" ? result.keyValues : []));
+    const newReservations = reservations.filter(({ modRevision }) => modRevision > this.#knownRevision);
     this.isHeld = results.some((result) => result.kind === "txn" && result.succeeded);
     this.#knownRevision = revision;
-    this.#spent = this.isHeld || found.length > 0 ? this.#asked : [];
-    return Math.min(RESERVED_MS_MAX, Math.max(0, maxOf(fresh.map(({ text }) => Number(text) || 0))));
+    this.#keysToDelete = this.isHeld || reservations.length > 0 ? this.#checkedKeys : [];
+    return Math.min(RESERVED_MS_MAX, Math.max(0, maxOf(newReservations.map(({ text }) => Number(text) || 0))));
   }
 
   #isFree(key: string): Condition {
@@ -77,8 +79,8 @@ export class Reservation {
   }
 }
 
-/** Names a reservation by a hash, since users who may not read a key may read its reservation. */
-function reservationsOf(keys: readonly string[], prefix: string): string[] {
+/** Returns the reservation keys for some keys. They are named by a hash, because users who may not read a key may read its reservation. */
+function reservationKeysFor(keys: readonly string[], prefix: string): string[] {
   return [...new Set(keys)].slice(0, KEYS_MAX).map((key) => {
     return `${prefix}reserved/${createHash("sha256").update(key, "latin1").digest("hex").slice(0, 16)}`;
   });

@@ -1,12 +1,9 @@
 /**
- * Lets the calls on a busy key send their commits without waiting for each other's responses.
+ * Pipelines the commits on a hot key, so that calls don't wait for each other's responses.
  *
- * A call that reads after its predecessor's response costs two round trips, and the key takes nothing else meanwhile. But the client knows
- * what the predecessor writes. So the next function runs at once on a *forecast* of the key, and its commit follows right behind.
+ * A call that reads after its predecessor's response costs two round trips, and the key takes nothing else meanwhile. But the client knows what the predecessor writes. So the next function runs at once on a *speculative read* of the key, and its commit follows right behind.
  *
- * The revision of that write isn't known yet, so the commit can't compare it. It compares the predecessor's marker, which proves that the
- * write has happened, and the key's version and create revision, which prove that no other write has followed. If the predecessor fails, or is
- * overtaken, these conditions fail, and the function runs again.
+ * The revision of that write isn't known yet, so the commit can't compare it. It compares the predecessor's commit marker, which proves that the write has happened, and the key's version and create revision, which prove that no other write has followed. If the predecessor fails, or is overtaken, these conditions fail, and the function runs again.
  */
 import { copyOf } from "@quorate/base";
 import { untilAborted } from "../calls/abort";
@@ -15,7 +12,7 @@ import { compare, type Condition } from "../kv/transaction";
 import { KeyValue, type KeyValueFields } from "../values/key-value";
 import type { RangeResult, ResponseHeader } from "../values/results";
 
-/** The put of a key that exists, in a commit that is on its way. */
+/** A put of an existing key, in a commit that is in flight. */
 export class SentWrite {
   readonly after: Omit<KeyValueFields, "key" | "modRevision">;
   /** Set once the write has taken effect. */
@@ -43,18 +40,21 @@ export class SentWrite {
   }
 }
 
-/** No function gets to see this header: its call ends with that of a real answer. */
+/** A placeholder. No function sees this header, because its call ends with that of a real response. */
 const NO_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, term: 0 };
 
-/** What one run of a function reads in place of the key. */
+/** The predicted state of a key after an in-flight write. One run of a function gets it in place of a read. */
 export class Forecast {
   readonly keyValue: KeyValue;
   /** True if the function has asked for the key's revision before that was known. It got 0, and must run again. */
   wasRevisionNeeded = false;
-  /** Set if the write has happened although its outcome was unknown. */
+  /** The write's revision, if it was read back because the write's outcome was unknown. */
   foundRevision: number | undefined;
 
-  /** @param line The name of the key's line. @param key With the prefix of its namespace. */
+  /**
+   * @param queueKey The id of the key in `KeyQueues`.
+   * @param key The key, with the prefix of its namespace.
+   */
   constructor(
     readonly line: string,
     key: Uint8Array,
@@ -65,7 +65,7 @@ export class Forecast {
     Object.defineProperty(this.keyValue, "modRevision", { get: () => this.#revision() });
   }
 
-  /** The error of a further read by a function whose forecast can't be used. The call doesn't fail with it. */
+  /** Returns the error that aborts a function whose speculation was wrong, at its next read. The call doesn't fail with it. */
   static stop(): QuorateError {
     const message =
       "the key was read before the last change of it was committed, so the function will be called again";
@@ -93,7 +93,9 @@ export class Forecast {
   }
 
   /**
-   * @returns The header of the write; `undefined` if the forecast can't be used.
+   * Waits until the write has ended.
+   *
+   * @returns The header of the write, or `undefined` if the speculation was wrong.
    * @throws {QuorateError} CANCELLED
    */
   async confirmed(signal: AbortSignal | undefined): Promise<ResponseHeader | undefined> {

@@ -1,8 +1,8 @@
 /**
- * Lets the adds or the finishes of a queue that are ready at the same moment share one transaction, and so one marker and one revision.
+ * Group commit: lets the adds or the finishes of a queue that are ready at the same moment share one transaction, and so one marker and one revision.
  *
  * The shared transaction has the conditions and the writes of all its parts. So it takes effect as a whole or not at all, and its one marker
- * tells the outcome of each part. If a condition fails, or the cluster refuses it, each part goes alone and gets its own response.
+ * tells the outcome of each part. If a condition fails, or the cluster refuses it, each part is committed alone and gets its own response.
  *
  * A part depends on no key that it doesn't write, and no two parts write the same key. So the result is that of one part after the other.
  */
@@ -13,15 +13,15 @@ import { isTemporary } from "../calls/repeat";
 import { isSampled } from "../calls/traces";
 import { QuorateError } from "../errors";
 import type { TransactionPlan } from "../kv/transaction";
-import { commitWithKnownOutcome, type CommitDependencies, type Decision } from "./commit-with-known-outcome";
+import { commitWithKnownOutcome, type CommitDependencies, type CommitOptions, type Decision } from "./commit-with-known-outcome";
 import { WRITES_MAX } from "./transaction-scope";
 
-/** Lets the first commit of a `transact` be shared. A symbol, because it is no option for applications. */
+/** An internal option that lets the first commit of a `transact` join a group commit. It is a symbol, so that applications can't set it. */
 export const SHARING = Symbol("sharing");
 
 export interface Sharing {
   readonly commits: SharedCommits | undefined;
-  /** How many conditions are on keys that the call writes, and that belong to it alone. A commit with more goes alone. */
+  /** How many of the commit's conditions are on keys that only this call writes. A commit with more conditions is sent alone. */
   readonly ownConditionsMax: number;
 }
 
@@ -43,15 +43,15 @@ const BYTES_MAX = 256 * 1024;
 
 export class SharedCommits {
   #waiting: WaitingPart[] = [];
-  /** Falls if the cluster has lower limits than the default. */
+  /** The most writes of a shared transaction. It is lowered if the cluster's limits are below the default. */
   #writesMax = WRITES_MAX;
 
   constructor(private readonly dependencies: SharedCommitsDependencies) {}
 
   /**
-   * Waits only for the end of this turn of the event loop.
+   * Adds a part to the group commit that is sent at the end of this event loop turn.
    *
-   * @returns `undefined` if the part has had no effect, and is to go alone.
+   * @returns `undefined` if the part has had no effect, and must be committed alone.
    * @throws As {@link commitWithKnownOutcome} does.
    */
   commit(part: Part): Promise<Decision | undefined> | undefined {
@@ -64,9 +64,11 @@ export class SharedCommits {
   }
 
   readonly #flush = (): void => {
-    let [group, keys, bytes]: [WaitingPart[], Set<string>, number] = [[], new Set(), 0];
+    let group: WaitingPart[] = [];
+    let keys = new Set<string>();
+    let bytes = 0;
     for (const part of this.#waiting.splice(0)) {
-      const size = bytesOf(part);
+      const size = estimatePartBytes(part);
       if (part.signal?.aborted === true || size > BYTES_MAX / 2 || part.keys.some((key) => keys.has(key))) {
         part.resolve(undefined);
         continue;
@@ -96,7 +98,7 @@ export class SharedCommits {
     } catch (error) {
       if (isOversized(error)) this.#writesMax = Math.min(this.#writesMax, Math.floor(then.length / 2));
       const mayBeCausedByOnePart = hasHadNoEffect(error) && !isTemporary(error);
-      if (!mayBeCausedByOnePart) for (const { reject } of parts) reject(forOtherParts(error, parts));
+      if (!mayBeCausedByOnePart) for (const { reject } of parts) reject(errorForOtherParts(error, parts));
     }
     const isApplied =
       decision?.kind === "answered" ? decision.result.succeeded : decision?.kind === "applied";
@@ -104,36 +106,33 @@ export class SharedCommits {
   }
 }
 
-/**
- * The first part that is aborted ends the shared call, because only that tells whether the call was sent. If it was, the search for its
- * outcome goes on as long as one part waits.
- */
+/** Combines the abort signals of a group commit. The first aborted part ends the shared call, because only that shows whether the call was sent. If it was, the search for its outcome continues as long as one part waits. */
 class SharedAborts implements Disposable {
   readonly #first = new AbortController();
   readonly #all = new AbortController();
   readonly #signals: ReadonlySet<AbortSignal>;
-  #isUnanswered = false;
+  #isResponseLost = false;
 
   constructor(private readonly parts: readonly WaitingPart[]) {
     this.#signals = new Set(parts.flatMap(({ signal }) => signal ?? []));
-    for (const signal of this.#signals) signal.addEventListener("abort", this.#aborted);
+    for (const signal of this.#signals) signal.addEventListener("abort", this.#onAbort);
   }
 
-  get options(): { readonly signal: AbortSignal; readonly unanswered: () => AbortSignal } {
+  get options(): CommitOptions {
     const unanswered = (): AbortSignal => {
-      this.#isUnanswered = true;
-      this.#aborted();
+      this.#isResponseLost = true;
+      this.#onAbort();
       return this.#all.signal;
     };
     return { signal: this.#first.signal, unanswered };
   }
 
   [Symbol.dispose](): void {
-    for (const signal of this.#signals) signal.removeEventListener("abort", this.#aborted);
+    for (const signal of this.#signals) signal.removeEventListener("abort", this.#onAbort);
   }
 
-  readonly #aborted = (): void => {
-    if (!this.#isUnanswered) return this.#first.abort();
+  readonly #onAbort = (): void => {
+    if (!this.#isResponseLost) return this.#first.abort();
     const aborted = this.parts.filter(({ signal }) => signal?.aborted === true);
     for (const { signal, reject } of aborted)
       reject(new QuorateError("CANCELLED", "context canceled", "unknown", { cause: signal!.reason }));
@@ -141,8 +140,8 @@ class SharedAborts implements Disposable {
   };
 }
 
-/** The parts that were aborted have their errors already. For the others, a call that stays undecided is an outage. */
-function forOtherParts(error: unknown, parts: readonly Part[]): unknown {
+/** Returns the error for the parts that were not aborted. To them, a call that another part cancelled with an unknown outcome is an outage. */
+function errorForOtherParts(error: unknown, parts: readonly Part[]): unknown {
   const isAbort =
     error instanceof QuorateError &&
     error.code === "CANCELLED" &&
@@ -152,7 +151,7 @@ function forOtherParts(error: unknown, parts: readonly Part[]): unknown {
     : error;
 }
 
-function bytesOf({ plan, keys }: Part): number {
+function estimatePartBytes({ plan, keys }: Part): number {
   const values = plan.then.reduce((sum, { message }) => sum + (message.requestPut?.value?.length ?? 0), 0);
   return keys.reduce((sum, key) => sum + key.length, values);
 }

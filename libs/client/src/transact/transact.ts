@@ -28,23 +28,21 @@ export const TRANSACT_OPTIONS = {
 export type TransactOptions = OptionsOf<typeof TRANSACT_OPTIONS>;
 export const TRANSACT = new CallDeclaration("transact", TRANSACT_OPTIONS);
 
-/** What only the library's own calls may set. */
+/** The options of `transact`, with those that only the library's own calls may set. */
 export interface InnerTransactOptions extends TransactOptions {
   readonly [PLACE]?: Disposable | undefined;
   readonly [SHARING]?: Sharing | undefined;
 }
 
-const TIMEOUT_MS = 30_000;
+const DEFAULT_TIMEOUT_MS = 30_000;
 const TIMEOUT_MS_MAX = 300_000;
-/** Keys that an error names. */
-const NAMED_KEYS = 3;
+/** The most keys that an error message lists. */
+const KEYS_IN_ERROR_MAX = 3;
 
 /**
- * Calls `run`, and writes what it wants to write if nothing has changed that it has read. Otherwise it calls `run` again.
+ * Calls `run`, and commits its writes if nothing that it has read has changed. Otherwise it calls `run` again.
  *
- * The writes take effect once and at one revision, or not at all. That also holds if answers are lost:
- * see commit-with-known-outcome.ts. Calls of one client that meet on a key take turns (key-turns.ts), each on the result of the one before
- * (sent-write.ts). Calls of different clients pause, and one that keeps losing makes the others wait (reservation.ts).
+ * The writes take effect once and at one revision, or not at all. That also holds if responses are lost: see commit-with-known-outcome.ts. Calls of one client that contend for a key are queued (key-queues.ts), and each runs on the result of the one before (speculative-read.ts). Calls of different clients back off, and one that keeps losing makes the others wait (reservation.ts).
  */
 export async function transact<T>(
   run: TransactionFunction<T>,
@@ -53,27 +51,27 @@ export async function transact<T>(
 ): Promise<T> {
   if (typeof run !== "function")
     throw invalidArgument("transact needs a function: transact(async (tx) => { … })");
-  const { signal, timeoutMs = TIMEOUT_MS, attemptsMax = Infinity, onHeader } = options;
+  const { signal, timeoutMs = DEFAULT_TIMEOUT_MS, attemptsMax = Infinity, onHeader } = options;
   const { clock, admission } = dependencies;
   const timeoutMsMax = options.timeoutMs ?? TIMEOUT_MS_MAX;
-  const leavePlace = (): void => place?.[Symbol.dispose]();
+  const releasePermit = (): void => permit?.[Symbol.dispose]();
   const hasAttemptsMax = attemptsMax !== Infinity;
-  const mayFollow = !hasAttemptsMax;
-  using turn = new Turn({ timeoutMs, timeoutMsMax, signal, waits: leavePlace, mayFollow }, dependencies);
+  const maySpeculate = !hasAttemptsMax;
+  using ticket = new Turn({ timeoutMs, timeoutMsMax, signal, waits: releasePermit, mayFollow: maySpeculate }, dependencies);
   const entered = options[PLACE] ?? admission?.enter({ timeoutMs, signal });
-  using place = entered instanceof Promise ? await entered : entered;
+  using permit = entered instanceof Promise ? await entered : entered;
   const guard = absoluteGuard(options.guard, dependencies.keys);
   const guarded: typeof run = guard === undefined ? run : (tx) => (assume(tx, guard), run(tx));
   const attempts = new Attempts(
     guarded,
-    { signal, turn, sharing: options[SHARING], hasAttemptsMax },
+    { signal, turn: ticket, sharing: options[SHARING], hasAttemptsMax },
     dependencies,
   );
   for (let attempt = 1; ; attempt += 1) {
     if (signal?.aborted === true) throw cancelled(signal);
     const result = await attempts.next(attempt >= attemptsMax);
     if (result.kind === "done") {
-      turn.wrote();
+      ticket.wrote();
       if (guard !== undefined && !result.hasWritten) await checkGuard(guard, { signal }, dependencies.client);
       if (result.header !== undefined) onHeader?.(result.header);
       return result.value;
@@ -83,13 +81,13 @@ export async function transact<T>(
       await checkGuard(guard, { signal }, dependencies.client).catch((error: unknown) => {
         if (!isTemporary(error)) throw error;
       });
-    if (attempt >= attemptsMax || clock.now() + result.pauseMs >= turn.end) throw givenUp(attempt, result);
-    leavePlace();
+    if (attempt >= attemptsMax || clock.now() + result.pauseMs >= ticket.end) throw gaveUpError(attempt, result);
+    releasePermit();
     if (result.pauseMs > 0) await delay(clock, result.pauseMs, signal);
   }
 }
 
-function givenUp(attempts: number, result: FailedAttempt): QuorateError {
+function gaveUpError(attempts: number, result: FailedAttempt): QuorateError {
   const gaveUp = `the transaction gave up after ${attempts} ${attempts === 1 ? "attempt" : "attempts"}`;
   if (result.kind === "failed") {
     const { error } = result;
@@ -98,11 +96,11 @@ function givenUp(attempts: number, result: FailedAttempt): QuorateError {
       failure: error.failure,
     });
   }
-  const named = result.keys.slice(0, NAMED_KEYS).map((key) => JSON.stringify(key));
-  if (result.keys.length > NAMED_KEYS) named.push("…");
+  const shownKeys = result.keys.slice(0, KEYS_IN_ERROR_MAX).map((key) => JSON.stringify(key));
+  if (result.keys.length > KEYS_IN_ERROR_MAX) shownKeys.push("…");
   return new QuorateError(
     "ABORTED",
-    `${gaveUp}: others changed what it reads (${named.join(", ")})`,
+    `${gaveUp}: others changed what it reads (${shownKeys.join(", ")})`,
     "definite",
   );
 }

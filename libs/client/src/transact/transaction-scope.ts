@@ -32,12 +32,9 @@ const TX_RANGE = new CallDeclaration(
 export const checkTxGetOptions = withoutOptions("tx.get");
 export const checkTxDeleteOptions = withoutOptions("tx.delete", PART_ADVICE);
 
-/** What the function of `transact` reads and writes with, until it has returned. */
+/** The handle through which the function of `transact` reads and writes. It is valid until the function has returned. */
 export interface Transaction {
-  /**
-   * Reads one key. All reads of an attempt show the state of one revision, and what the function has written before. Such a
-   * value has the revisions and the version 0.
-   */
+  /** Reads one key. All reads of an attempt see the state at one revision, plus the function's own earlier writes. A value from such a write has 0 as its revisions and version. */
   get(key: Bytes): Promise<KeyValue | undefined>;
   /**
    * Reads a range of keys, in their order. A string means exactly this key. Keys that others create in it are a conflict, too.
@@ -51,31 +48,28 @@ export interface Transaction {
   delete(key: Bytes): void;
 }
 
-/** Reads at a revision. 0 stands for the current one, and for no limit. */
+/** Reads a range at a revision. A `revision` of 0 means the current one, and a `limit` of 0 means no limit. */
 export type SnapshotRead = (range: KeyRange, revision: number, limit: number) => Promise<RangeResult>;
 
-/** A function is called each time that the commit is sent. */
+/** A condition that the commit adds without a read. If it is a function, that is called each time the commit is sent. */
 type Assumption = Condition | (() => Condition[]);
 
 interface Write {
   readonly operation: Operation;
-  /** `undefined` if the key is deleted. */
+  /** The key-value after the write. `undefined` if the key is deleted. */
   readonly after: KeyValue | undefined;
-  /** Set until the lease for these options is known. */
+  /** The put's TTL options, until they have been resolved to a lease. */
   readonly expiry?: TimeToLiveOptions | undefined;
 }
 
-/** Where the keys of a bucket or a queue are. */
+/** The connection and the namespace that a bucket or a queue belongs to. */
 export interface KeyHome {
   /** The client that has the connection. */
   readonly root: object;
   readonly keys: KeySpace;
 }
 
-/**
- * One attempt of a function: what it has read, and what it wants to write. Its keys are those of the whole cluster, so one transaction can
- * span several namespaces. Each of them sees it through {@link in}.
- */
+/** The read set and the buffered writes of one attempt of a transaction. Its keys are absolute, so one transaction can span several namespaces. Each of them sees it through {@link in}. */
 export class TransactionScope implements Transaction {
   /** The header of the first read. Its revision is that of all reads. */
   header: ResponseHeader | undefined;
@@ -83,21 +77,21 @@ export class TransactionScope implements Transaction {
   hasExpiries = false;
   /** The client that has the connection. */
   readonly root: object;
-  /** By the prefix of the namespace, as a binary string. */
+  /** The view of each namespace, by its prefix as a binary string. */
   #views: Map<string, Transaction> | undefined;
   readonly #read: SnapshotRead;
   /** The first read, which finds the revision for the others. */
-  #first: Promise<RangeResult> | undefined;
-  /** What was read by key, as a binary string. */
-  readonly #found = new Map<string, KeyValue | undefined>();
-  /** The ranges that were asked for, and the part of each that the function has seen. */
+  #firstRead: Promise<RangeResult> | undefined;
+  /** The result of each read key, by the key as a binary string. */
+  readonly #readSet = new Map<string, KeyValue | undefined>();
+  /** The ranges that were requested, and the part of each that the function has seen. */
   readonly #ranges: { readonly asked: KeyRange; readonly seen: KeyRange }[] = [];
   readonly #writes = new Map<string, Write>();
-  /** What the library knows without a read. */
-  readonly #assumed: Assumption[] = [];
-  /** Reads and other steps that the function hasn't seen the end of. */
-  #pending = 0;
-  #isOver = false;
+  /** The conditions that the library expects to hold, and so adds to the commit without a read. */
+  readonly #assumptions: Assumption[] = [];
+  /** The number of reads and other asynchronous steps that have not finished. */
+  #pendingSteps = 0;
+  #hasEnded = false;
 
   constructor(dependencies: { readonly read: SnapshotRead; readonly root: object }) {
     this.root = dependencies.root;
@@ -112,7 +106,7 @@ export class TransactionScope implements Transaction {
   }
 
   get hasPendingSteps(): boolean {
-    return this.#pending > 0;
+    return this.#pendingSteps > 0;
   }
 
   get(key: Bytes, options?: unknown): Promise<KeyValue | undefined> {
@@ -126,16 +120,16 @@ export class TransactionScope implements Transaction {
 
   #get(key: Bytes): Promise<KeyValue | undefined> {
     const id = binaryString(bytesOf(key, "key"));
-    const own = this.#writes.get(id);
-    return own === undefined ? this.#stored(id, key) : Promise.resolve(own.after);
+    const bufferedWrite = this.#writes.get(id);
+    return bufferedWrite === undefined ? this.#readStored(id, key) : Promise.resolve(bufferedWrite.after);
   }
 
-  async #stored(id: string, key: Bytes): Promise<KeyValue | undefined> {
-    if (!this.#found.has(id)) {
+  async #readStored(id: string, key: Bytes): Promise<KeyValue | undefined> {
+    if (!this.#readSet.has(id)) {
       const { keyValues } = await this.#readAtOneRevision(exactly(key), 0);
-      this.#found.set(id, keyValues[0]);
+      this.#readSet.set(id, keyValues[0]);
     }
-    return this.#found.get(id);
+    return this.#readSet.get(id);
   }
 
   async #range(
@@ -143,61 +137,61 @@ export class TransactionScope implements Transaction {
     options: { readonly limit?: number | undefined },
   ): Promise<KeyValue[]> {
     TX_RANGE.check(options);
-    const asked = rangeOf(keys);
+    const requested = rangeOf(keys);
     const limit = options.limit === Infinity ? 0 : (options.limit ?? 0);
-    const writes = [...this.#writes].filter(([id]) => includes(asked, bytesOfBinaryString(id)));
+    const writes = [...this.#writes].filter(([id]) => includes(requested, bytesOfBinaryString(id)));
     // The keys that the function has deleted don't count.
     const deleted = writes.filter(([, { after }]) => after === undefined).length;
-    const { keyValues } = await this.#readAtOneRevision(asked, limit === 0 ? 0 : limit + deleted);
+    const { keyValues } = await this.#readAtOneRevision(requested, limit === 0 ? 0 : limit + deleted);
     const merged = new Map(keyValues.map((keyValue) => [binaryString(keyValue.key), keyValue]));
     for (const [id, { after }] of writes) {
       if (after === undefined) merged.delete(id);
       else merged.set(id, after);
     }
-    const sorted = [...merged.values()].sort((one, other) => compareBytes(one.key, other.key));
+    const sorted = [...merged.values()].sort((a, b) => compareBytes(a.key, b.key));
     const last = limit === 0 ? undefined : sorted[limit - 1];
-    const seen = last === undefined ? asked : between(asked.start, concatBytes([last.key, Uint8Array.of(0)]));
-    this.#ranges.push({ asked, seen });
+    const seen = last === undefined ? requested : between(requested.start, concatBytes([last.key, Uint8Array.of(0)]));
+    this.#ranges.push({ asked: requested, seen });
     for (const keyValue of keyValues) {
-      if (includes(seen, keyValue.key)) this.#found.set(binaryString(keyValue.key), keyValue);
+      if (includes(seen, keyValue.key)) this.#readSet.set(binaryString(keyValue.key), keyValue);
     }
     return last === undefined ? sorted : sorted.slice(0, limit);
   }
 
-  put(key: Bytes, value: Bytes, given: TransactionPutOptions = {}): void {
-    const checked = TX_PUT.check(given);
+  put(key: Bytes, value: Bytes, options: TransactionPutOptions = {}): void {
+    const checked = TX_PUT.check(options);
     const { ttlSeconds, lease } = checked;
     if (ttlSeconds !== undefined) refuseLeaseBesideTtl(lease);
-    const ownKey = bytesOf(copyIfBytes(key), "key");
-    const ownValue = bytesOf(copyIfBytes(value));
-    const id = binaryString(ownKey);
-    // Without a read this is a plain put, because to learn the lease it would need a round trip and the permission to read.
-    const isKnown = this.#writes.has(id) || (this.#found.get(id)?.lease ?? 0n) !== 0n;
-    const keepTtl = checked.keepTtl ?? (isKnown && keepsTtl(checked));
-    const own = keepTtl ? this.#writes.get(id) : undefined;
-    const ownLease = own?.after?.lease ?? 0n;
-    if (ownLease !== 0n || own?.expiry?.ttlSeconds !== undefined)
-      return this.#write(ownKey, { ...putOf(ownKey, ownValue, { lease: ownLease }), expiry: own!.expiry });
+    const keyCopy = bytesOf(copyIfBytes(key), "key");
+    const valueCopy = bytesOf(copyIfBytes(value));
+    const id = binaryString(keyCopy);
+    // A key that wasn't read gets a plain put, because finding its lease would need a round trip and the permission to read.
+    const isLeaseKnown = this.#writes.has(id) || (this.#readSet.get(id)?.lease ?? 0n) !== 0n;
+    const keepTtl = checked.keepTtl ?? (isLeaseKnown && keepsTtl(checked));
+    const earlierWrite = keepTtl ? this.#writes.get(id) : undefined;
+    const earlierLease = earlierWrite?.after?.lease ?? 0n;
+    if (earlierLease !== 0n || earlierWrite?.expiry?.ttlSeconds !== undefined)
+      return this.#write(keyCopy, { ...createPut(keyCopy, valueCopy, { lease: earlierLease }), expiry: earlierWrite!.expiry });
     const expiry = {
       ttlSeconds,
       // An earlier write of this function may have dropped the stored lease.
-      keepTtl: keepTtl && (own === undefined || own.expiry !== undefined),
+      keepTtl: keepTtl && (earlierWrite === undefined || earlierWrite.expiry !== undefined),
     };
-    const isOpen = expiry.keepTtl || expiry.ttlSeconds !== undefined;
-    this.hasExpiries ||= isOpen;
-    this.#write(ownKey, { ...putOf(ownKey, ownValue, { lease }), expiry: isOpen ? expiry : undefined });
+    const isLeaseUnresolved = expiry.keepTtl || expiry.ttlSeconds !== undefined;
+    this.hasExpiries ||= isLeaseUnresolved;
+    this.#write(keyCopy, { ...createPut(keyCopy, valueCopy, { lease }), expiry: isLeaseUnresolved ? expiry : undefined });
   }
 
-  /** Reads the leases that keys are to keep. The commit then depends on these keys too. */
+  /** Reads the leases of the keys that must keep their TTL. The commit then depends on these keys too. */
   async keepLeases(): Promise<void> {
     const keep = async ([id, { after, expiry }]: [string, Write]): Promise<void> => {
       if (expiry?.keepTtl !== true) return;
-      const lease = (await this.#stored(id, after!.key))?.lease ?? 0n;
+      const lease = (await this.#readStored(id, after!.key))?.lease ?? 0n;
       if (lease === 0n) return;
-      // To name the lease, a user would need the right to write all its keys.
+      // Use `ignoreLease`: to name the lease, a user would need permission to write all its keys.
       const step = operation.put(after!.key, after!.value, { ignoreLease: true });
       this.#writes.set(id, {
-        ...putOf(after!.key, after!.value, { lease }),
+        ...createPut(after!.key, after!.value, { lease }),
         operation: step,
       });
     };
@@ -208,7 +202,7 @@ export class TransactionScope implements Transaction {
   async attachLeases(leaseFor: (ttlSeconds: number) => Promise<bigint>): Promise<void> {
     const attach = async ([id, { after, expiry }]: [string, Write]): Promise<void> => {
       if (expiry?.ttlSeconds === undefined) return;
-      this.#writes.set(id, putOf(after!.key, after!.value, { lease: await leaseFor(expiry.ttlSeconds) }));
+      this.#writes.set(id, createPut(after!.key, after!.value, { lease: await leaseFor(expiry.ttlSeconds) }));
     };
     await Promise.all([...this.#writes].map(attach));
   }
@@ -219,14 +213,14 @@ export class TransactionScope implements Transaction {
     this.#write(deleted, { operation: operation.delete(deleted), after: undefined });
   }
 
-  /** Does a step of the function, which has to await it. */
+  /** Runs an asynchronous step of the function, and counts it as pending, so that a missing `await` is detected. */
   async during<T>(step: () => Promise<T>): Promise<T> {
-    this.#mustRun();
-    this.#pending += 1;
+    this.#assertActive();
+    this.#pendingSteps += 1;
     try {
       return await step();
     } finally {
-      this.#pending -= 1;
+      this.#pendingSteps -= 1;
     }
   }
 
@@ -237,16 +231,16 @@ export class TransactionScope implements Transaction {
    */
   finish(): void {
     this.end();
-    if (this.#pending > 0) this.#mustRun();
+    if (this.#pendingSteps > 0) this.#assertActive();
   }
 
   /** Refuses reads and writes from now on. */
   end(): void {
-    this.#isOver = true;
+    this.#hasEnded = true;
   }
 
   get isOver(): boolean {
-    return this.#isOver;
+    return this.#hasEnded;
   }
 
   get hasWrites(): boolean {
@@ -256,7 +250,7 @@ export class TransactionScope implements Transaction {
   /** Returns the key as the function has last written or read it, without a read. */
   known(key: Bytes): KeyValue | undefined {
     const id = binaryString(bytesOf(key, "key"));
-    return this.#writes.has(id) ? this.#writes.get(id)!.after : this.#found.get(id);
+    return this.#writes.has(id) ? this.#writes.get(id)!.after : this.#readSet.get(id);
   }
 
   hasWritten(key: Bytes): boolean {
@@ -268,7 +262,7 @@ export class TransactionScope implements Transaction {
   }
 
   assume(condition: Assumption): void {
-    this.#assumed.push(condition);
+    this.#assumptions.push(condition);
   }
 
   /** The keys that the function writes, as binary strings. */
@@ -279,35 +273,35 @@ export class TransactionScope implements Transaction {
   /** Returns a key that the function has read and puts, before and after; `undefined` if it is missing at either time. */
   changeOf(key: Uint8Array): { readonly before: KeyValue; readonly after: KeyValue } | undefined {
     const id = binaryString(key);
-    const before = this.#found.get(id);
+    const before = this.#readSet.get(id);
     const after = this.#writes.get(id)?.after;
     return before && after && { before, after };
   }
 
   /** The keys that were read, as text. */
   get keysRead(): string[] {
-    return [...this.#found.keys()].map((id) => textOf(bytesOfBinaryString(id)));
+    return [...this.#readSet.keys()].map((id) => textOf(bytesOfBinaryString(id)));
   }
 
   /** The keys and ranges that were read, and those among them that the function changes. */
   get reads(): { readonly read: KeyRange[]; readonly changed: KeyRange[] } {
-    const ranges = this.#ranges.map(({ asked }) => asked);
-    const keys = [...this.#found.keys()];
+    const ranges = this.#ranges.map(({ asked: requested }) => requested);
+    const keys = [...this.#readSet.keys()];
     const written = [...this.#writes.keys()].map(bytesOfBinaryString);
-    const alone = (id: string): KeyRange => ({ start: bytesOfBinaryString(id) });
+    const singleKeyRange = (id: string): KeyRange => ({ start: bytesOfBinaryString(id) });
     return {
-      read: [...ranges, ...keys.map(alone)],
+      read: [...ranges, ...keys.map(singleKeyRange)],
       changed: [
         ...ranges.filter((range) => written.some((key) => includes(range, key))),
-        ...keys.filter((id) => this.#writes.has(id)).map(alone),
+        ...keys.filter((id) => this.#writes.has(id)).map(singleKeyRange),
       ],
     };
   }
 
   /** The writes, on the condition that nothing changed that was read. */
   get plan(): TransactionPlan {
-    const keys = [...this.#found].map(([id, found]) =>
-      compare.modRevision(bytesOfBinaryString(id), "=", found?.modRevision ?? 0),
+    const keys = [...this.#readSet].map(([id, keyValue]) =>
+      compare.modRevision(bytesOfBinaryString(id), "=", keyValue?.modRevision ?? 0),
     );
     const next = (this.header?.revision ?? 0) + 1;
     // A range is unchanged if the keys that it had are the same, and if it has none that is newer.
@@ -317,29 +311,29 @@ export class TransactionScope implements Transaction {
 
   writesIf(conditions: readonly Condition[]): TransactionPlan {
     const then = [...this.#writes.values()].map((write) => outside(write.operation));
-    const assumed = this.#assumed.flatMap((one) => (typeof one === "function" ? one() : one));
+    const assumed = this.#assumptions.flatMap((assumption) => (typeof assumption === "function" ? assumption() : assumption));
     return { conditions: [...assumed, ...conditions].map(outside), then, otherwise: [] };
   }
 
   #write(key: Uint8Array, write: Write): void {
-    this.#mustRun();
+    this.#assertActive();
     this.#writes.set(binaryString(key), write);
   }
 
   async #readAtOneRevision(range: KeyRange, limit: number): Promise<RangeResult> {
-    if (this.#first === undefined) {
-      this.#first = this.#read(range, 0, limit);
-      const result = await this.#first;
+    if (this.#firstRead === undefined) {
+      this.#firstRead = this.#read(range, 0, limit);
+      const result = await this.#firstRead;
       this.header = result.header;
       return result;
     }
-    const { revision } = await this.#first;
+    const { revision } = await this.#firstRead;
     return this.#read(range, revision, limit);
   }
 
-  /** Without this, a write in a forgotten promise would be lost without a word. */
-  #mustRun(): void {
-    if (!this.#isOver) return;
+  /** Throws if the transaction has ended. Otherwise a write in a promise that wasn't awaited would be lost silently. */
+  #assertActive(): void {
+    if (!this.#hasEnded) return;
     const message = "the transaction has ended: its function must await everything that it starts";
     throw new QuorateError("FAILED_PRECONDITION", message, "definite");
   }
@@ -354,15 +348,15 @@ class NamespaceView implements Transaction {
 
   get(key: Bytes, options?: unknown): Promise<KeyValue | undefined> {
     return this.scope.during(async () => {
-      const found = await this.scope.get(this.outer(key), options);
-      return found && this.#inner(found);
+      const keyValue = await this.scope.get(this.outer(key), options);
+      return keyValue && this.#stripPrefix(keyValue);
     });
   }
 
   range(...[range, options]: Parameters<Transaction["range"]>): Promise<KeyValue[]> {
     return this.scope.during(async () => {
-      const found = await this.scope.range(this.keys.range(rangeOf(range)), options);
-      return found.map((keyValue) => this.#inner(keyValue));
+      const keyValues = await this.scope.range(this.keys.range(rangeOf(range)), options);
+      return keyValues.map((keyValue) => this.#stripPrefix(keyValue));
     });
   }
 
@@ -378,20 +372,20 @@ class NamespaceView implements Transaction {
     return this.keys.request({ key: bytesOf(key, "key") }).key;
   }
 
-  /** Copies the getters without calling them, because a forecast notices who reads its revision. */
-  #inner(keyValue: KeyValue): KeyValue {
+  /** Removes the prefix from a key-value's key. It copies the getters without calling them, because a speculative read detects any access to its revision. */
+  #stripPrefix(keyValue: KeyValue): KeyValue {
     const fields = Object.getOwnPropertyDescriptors(keyValue);
     const key = { ...fields.key, value: keyValue.key.subarray(this.keys.prefix.length) };
     return Object.create(KeyValue.prototype, { ...fields, key }) as KeyValue;
   }
 }
 
-/** Keeps the client that sends a step from adding its prefix. */
+/** Marks a condition or operation as having an absolute key, so that the sending client doesn't add its namespace prefix. */
 export function outside<T extends Condition | Operation>(step: T): T {
   return { ...step, isOutsideNamespace: true };
 }
 
-function putOf(key: Uint8Array, value: Uint8Array, options: { readonly lease?: bigint | undefined }): Write {
+function createPut(key: Uint8Array, value: Uint8Array, options: { readonly lease?: bigint | undefined }): Write {
   const after = { key, value, createRevision: 0, modRevision: 0, version: 0, lease: options.lease ?? 0n };
   return { operation: operation.put(key, value, options), after: new KeyValue(after) };
 }
@@ -401,12 +395,12 @@ function scopeOf(tx: Transaction): TransactionScope | undefined {
   return tx instanceof TransactionScope ? tx : undefined;
 }
 
-function outerKey(tx: Transaction, key: Bytes): Bytes {
+function absoluteKey(tx: Transaction, key: Bytes): Bytes {
   return tx instanceof NamespaceView ? tx.outer(key) : key;
 }
 
 /**
- * Returns a transaction with the keys of a bucket or a queue, whichever namespace has begun it.
+ * Returns a view of a transaction in the namespace of a bucket or a queue, whichever namespace has started it.
  *
  * @throws {QuorateError} INVALID_ARGUMENT: the transaction is of another connection, and so perhaps of another cluster or user.
  */
@@ -418,7 +412,7 @@ export function transactionAt({ root, keys }: KeyHome, tx: Transaction, what: st
   );
 }
 
-/** Does a step in a transaction, which fails if its function doesn't await the step. */
+/** Runs an asynchronous step in a transaction. The transaction fails if its function doesn't await the step. */
 export function during<T>(tx: Transaction, step: () => Promise<T>): Promise<T> {
   return scopeOf(tx)?.during(step) ?? step();
 }
@@ -428,11 +422,11 @@ export function assume(tx: Transaction, condition: Assumption): void {
   if (tx instanceof TransactionScope) return tx.assume(condition);
   if (!(tx instanceof NamespaceView)) throw new TypeError("A condition must never be dropped");
   tx.scope.assume(() =>
-    (typeof condition === "function" ? condition() : [condition]).map((one) => absoluteGuard(one, tx.keys)!),
+    (typeof condition === "function" ? condition() : [condition]).map((each) => absoluteGuard(each, tx.keys)!),
   );
 }
 
-/** A transaction has 128 operations by default, and one of them writes the marker. */
+/** The most writes of a caller's transaction. The cluster allows 128 operations by default, and one of them writes the commit marker. */
 export const WRITES_MAX = 127;
 
 /** Returns whether a transaction may write so many more keys. */
@@ -441,7 +435,7 @@ export function hasRoomFor(tx: Transaction, writes: number): boolean {
 }
 
 export function hasWritten(tx: Transaction, key: Bytes): boolean {
-  return scopeOf(tx)?.hasWritten(outerKey(tx, key)) === true;
+  return scopeOf(tx)?.hasWritten(absoluteKey(tx, key)) === true;
 }
 
 /** Returns the value that the function of a transaction has last put into a key. */
@@ -451,7 +445,7 @@ export function writtenValue(tx: Transaction, key: Bytes): string | undefined {
 
 /** Returns the value that the function of a transaction has last written to a key, or read from it. */
 export function knownText(tx: Transaction, key: Bytes): string | undefined {
-  return scopeOf(tx)?.known(outerKey(tx, key))?.text;
+  return scopeOf(tx)?.known(absoluteKey(tx, key))?.text;
 }
 
 /** Whether the function of a transaction waits for one of its reads. */

@@ -18,18 +18,18 @@ export function bytesOf(value: Bytes, what = "value"): Uint8Array {
       `Cannot use this text as ${what}: it contains half of a character (a lone surrogate), which UTF-8 can't hold`,
     );
   }
-  const bytes = viewOf(value);
+  const bytes = asUint8Array(value);
   if (bytes !== undefined) return bytes;
   throw invalidArgument(`Cannot use ${described(value)} as ${what}: ${adviceFor(value, what)}`);
 }
 
 /** Copies a key or value that a call uses later, because the caller may reuse its buffer. What isn't bytes stays as it is. */
 export function copyIfBytes(value: Bytes): Bytes {
-  const bytes = viewOf(value);
+  const bytes = asUint8Array(value);
   return bytes === undefined ? value : copyOf(bytes);
 }
 
-function viewOf(value: unknown): Uint8Array | undefined {
+function asUint8Array(value: unknown): Uint8Array | undefined {
   if (types.isUint8Array(value)) return value;
   if (types.isAnyArrayBuffer(value)) return new Uint8Array(value);
   if (types.isDataView(value) || types.isInt8Array(value) || types.isUint8ClampedArray(value))

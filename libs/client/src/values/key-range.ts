@@ -16,7 +16,7 @@ export interface KeyRange {
 const UNBOUNDED = new Uint8Array([0]);
 
 /**
- * Returns the range that a call was given. A string or bytes stand for exactly this key, as in `get`.
+ * Validates and copies the range argument of a call. A string or bytes stand for exactly this key, as in `get`.
  *
  * @throws {QuorateError} INVALID_ARGUMENT: it is no range, or a string that looks like a prefix or a wildcard.
  */
@@ -29,22 +29,23 @@ export function rangeOf(range: Bytes | KeyRange): KeyRange {
       `Cannot use ${described(range)} as a range of keys: give a key, or prefix(p), between(a, b), startingAt(key) or everyKey()`,
     );
   const { start, end } = range;
-  return end === undefined ? { start: boundOf(start) } : between(start, end);
+  return end === undefined ? { start: copyBound(start) } : between(start, end);
 }
 
 /** Returns the error for a string that is probably meant as a prefix. */
 export function notOneKey(key: string): QuorateError {
-  const [text, start] = [key, key.replace(/[*>]$/, "")].map((one) => JSON.stringify(one));
+  const text = JSON.stringify(key);
+  const start = JSON.stringify(key.replace(/[*>]$/, ""));
   return invalidArgument(
     `The string ${text} would mean one key. Write prefix(${start}) for all keys that begin with it, or exactly(${text}) for this one`,
   );
 }
 
-/** The start of a range that was made of an empty prefix or start. It is told by its identity from that of `everyKey()`. */
+/** The start of a range that was built from an empty prefix or start. Only its object identity distinguishes it from the start of `everyKey()`. */
 const EMPTY_START = Uint8Array.of(0);
 
 /**
- * Like {@link rangeOf}, for a call that must not reach more keys than were meant.
+ * Like {@link toKeyRange}, for a call that must not affect more keys than intended.
  *
  * @throws {QuorateError} INVALID_ARGUMENT: the range is open only because a text is empty, as that of an unset variable is.
  */
@@ -74,12 +75,12 @@ export function prefix(text: Bytes): KeyRange {
 
 /** Returns the keys from `start` (included) to `end` (excluded), in byte order. There are none unless `end` comes after `start`. As in etcd, an empty `end` or a zero byte means no end, but a delete or a grant refuses the empty one. */
 export function between(start: Bytes, end: Bytes): KeyRange {
-  return { start: boundOf(start, "start"), end: boundOf(end, "end") };
+  return { start: copyBound(start, "start"), end: copyBound(end, "end") };
 }
 
 /** Returns the range of `start` and every key after it. */
 export function startingAt(start: Bytes): KeyRange {
-  const key = boundOf(start);
+  const key = copyBound(start);
   return { start: key.length === 0 ? EMPTY_START : key, end: UNBOUNDED };
 }
 
@@ -97,6 +98,6 @@ export function includes({ start, end }: KeyRange, key: Uint8Array): boolean {
   return compareBytes(key, start) >= 0 && (isUnbounded(end) || compareBytes(key, end) < 0);
 }
 
-function boundOf(key: Bytes, name: "start" | "end" = "start"): Uint8Array {
+function copyBound(key: Bytes, name: "start" | "end" = "start"): Uint8Array {
   return bytesOf(copyIfBytes(key), `${name} of a range`);
 }

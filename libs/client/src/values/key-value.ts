@@ -11,7 +11,7 @@ export interface KeyValueFields {
   readonly lease: bigint;
 }
 
-// Each object has these getters itself, because `{ ...keyValue }` skips those of a class. They decode only when they are read.
+// These getters are own properties of each object, because `{ ...keyValue }` skips the getters of a class. They decode only when they are read.
 export const KEY_TEXT: PropertyDescriptor = {
   enumerable: true,
   configurable: true,
@@ -76,7 +76,7 @@ export class KeyValue implements KeyValueFields {
 
 showTexts(KeyValue.prototype);
 
-/** Makes `console.log` show the texts of a class's objects, in place of "[Getter]". */
+/** Makes `console.log` show the values of a class's text getters, in place of "[Getter]". */
 export function showTexts(prototype: object): void {
   Object.defineProperty(prototype, inspect.custom, {
     value(this: object): object {

@@ -74,11 +74,11 @@ export interface MemberStatus {
   readonly term: number;
   readonly raftIndex: number;
   readonly appliedIndex: number;
-  /** On disk. */
+  /** The size of the database on disk. */
   readonly sizeBytes: number;
   /** The bytes that count for the quota. */
   readonly usedBytes?: number;
-  /** 0: no limit. */
+  /** The space quota. 0 means no limit. */
   readonly quotaBytes?: number;
   readonly version: string;
   /** The version and commit of the member, such as "0.4.0+1a2b3c4d". `undefined`: the server is etcd. */
@@ -127,7 +127,7 @@ export interface LeaseRenewal {
 
 export interface LeaseTimeToLive {
   readonly id: bigint;
-  /** In whole seconds. */
+  /** The time until the lease expires, in whole seconds. */
   readonly remainingSeconds: number;
   readonly grantedSeconds: number;
   /** The attached keys, if requested. */
@@ -137,31 +137,31 @@ export interface LeaseTimeToLive {
 // These functions copy the bytes they keep, because decoded messages are views into the transport's buffers.
 export function putResult(response: etcdserverpb.PutResponse.$Properties): PutResult {
   return {
-    ...answered(response),
+    ...headerFields(response),
     previous: response.prevKv ? keyValueOf(response.prevKv) : undefined,
   };
 }
 
 export function rangeResult(response: etcdserverpb.RangeResponse.$Properties): RangeResult {
   return {
-    ...answered(response),
+    ...headerFields(response),
     keyValues: (response.kvs ?? []).map(keyValueOf),
-    count: numberOf(response.count),
+    count: toNumber(response.count),
     more: response.more ?? false,
   };
 }
 
 export function deleteResult(response: etcdserverpb.DeleteRangeResponse.$Properties): DeleteResult {
   return {
-    ...answered(response),
-    deleted: numberOf(response.deleted),
+    ...headerFields(response),
+    deleted: toNumber(response.deleted),
     previous: (response.prevKvs ?? []).map(keyValueOf),
   };
 }
 
 export function transactionResult(response: etcdserverpb.TxnResponse.$Properties): TransactionResult {
   return {
-    ...answered(response),
+    ...headerFields(response),
     succeeded: response.succeeded ?? false,
     results: (response.responses ?? []).map(operationResult),
   };
@@ -174,12 +174,12 @@ export function memberStatus(response: etcdserverpb.StatusResponse.$Properties):
     clusterId: unsignedId(response.header?.clusterId ?? 0),
     leaderId: unsignedId(response.leader ?? 0),
     revision: revisionOf(response),
-    term: numberOf(response.raftTerm),
-    raftIndex: numberOf(response.raftIndex),
-    appliedIndex: numberOf(response.raftAppliedIndex),
-    sizeBytes: Math.max(numberOf(response.dbSize), numberOf(response.dbSizeOnDisk)),
-    usedBytes: numberOf(response.dbSizeInUse),
-    quotaBytes: numberOf(response.dbSizeQuota),
+    term: toNumber(response.raftTerm),
+    raftIndex: toNumber(response.raftIndex),
+    appliedIndex: toNumber(response.raftAppliedIndex),
+    sizeBytes: Math.max(toNumber(response.dbSize), toNumber(response.dbSizeOnDisk)),
+    usedBytes: toNumber(response.dbSizeInUse),
+    quotaBytes: toNumber(response.dbSizeQuota),
     version: response.version ?? "",
     storageVersion: response.storageVersion ?? "",
     isLearner: response.isLearner ?? false,
@@ -214,18 +214,18 @@ export function alarmList(response: etcdserverpb.AlarmResponse.$Properties): Ala
 export function leaseTtl(
   response: etcdserverpb.LeaseGrantResponse.$Properties | etcdserverpb.LeaseKeepAliveResponse.$Properties,
 ): LeaseGrant {
-  return withJson({ id: signedId(response.ID ?? 0), ttlSeconds: numberOf(response.TTL) });
+  return withJson({ id: signedId(response.ID ?? 0), ttlSeconds: toNumber(response.TTL) });
 }
 
 /** Returns `undefined` if the lease doesn't exist. */
 export function leaseTimeToLive(
   response: etcdserverpb.LeaseTimeToLiveResponse.$Properties,
 ): LeaseTimeToLive | undefined {
-  const grantedSeconds = numberOf(response.grantedTTL);
+  const grantedSeconds = toNumber(response.grantedTTL);
   if (grantedSeconds === 0) return undefined;
   return withJson({
     id: signedId(response.ID ?? 0),
-    remainingSeconds: numberOf(response.TTL),
+    remainingSeconds: toNumber(response.TTL),
     grantedSeconds,
     keys: (response.keys ?? []).map((key) => copyOf(key)),
   });
@@ -247,19 +247,19 @@ export function keyValueOf(kv: mvccpb.KeyValue.$Properties): KeyValue {
   return new KeyValue({
     key: copyOf(kv.key ?? EMPTY_BYTES),
     value: copyOf(kv.value ?? EMPTY_BYTES),
-    createRevision: numberOf(kv.createRevision),
-    modRevision: numberOf(kv.modRevision),
-    version: numberOf(kv.version),
+    createRevision: toNumber(kv.createRevision),
+    modRevision: toNumber(kv.modRevision),
+    version: toNumber(kv.version),
     lease: signedId(kv.lease ?? 0),
   });
 }
 
-interface Answer {
+interface MessageWithHeader {
   readonly header?: etcdserverpb.ResponseHeader.$Properties | null;
 }
 
-function answered(answer: Answer): { readonly revision: number; readonly header: ResponseHeader } {
-  const header = responseHeader(answer);
+function headerFields(response: MessageWithHeader): { readonly revision: number; readonly header: ResponseHeader } {
+  const header = responseHeader(response);
   return { revision: header.revision, header };
 }
 
@@ -268,19 +268,19 @@ export function headerOf(response: Uint8Array): ResponseHeader {
   return responseHeader(decodeMessage("header", etcdserverpb.LeaseRevokeResponse, response));
 }
 
-export function responseHeader({ header }: Answer): ResponseHeader {
+export function responseHeader({ header }: MessageWithHeader): ResponseHeader {
   return withJson({
     clusterId: unsignedId(header?.clusterId ?? 0),
     memberId: unsignedId(header?.memberId ?? 0),
-    revision: numberOf(header?.revision),
-    term: numberOf(header?.raftTerm),
+    revision: toNumber(header?.revision),
+    term: toNumber(header?.raftTerm),
   });
 }
 
-function revisionOf(response: Answer): number {
-  return numberOf(response.header?.revision);
+function revisionOf(response: MessageWithHeader): number {
+  return toNumber(response.header?.revision);
 }
 
-function numberOf(value: WireInt64 | null | undefined): number {
+function toNumber(value: WireInt64 | null | undefined): number {
   return saturatingNumber(value ?? 0);
 }

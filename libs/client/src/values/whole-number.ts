@@ -11,7 +11,7 @@ export function wholeNumber(name: string, value: number | undefined): number {
   throw invalidArgument(`${name} must be a whole number below 2^53, not ${described(value)}`);
 }
 
-/** Like {@link wholeNumber}, for an argument that must be given. */
+/** Like {@link checkWholeNumber}, for an argument that must be given. */
 export function givenWholeNumber(name: string, value: number): number {
   if (value === undefined) throw invalidArgument(`${name} is undefined: give a whole number`);
   return wholeNumber(name, value);

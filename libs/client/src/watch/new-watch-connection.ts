@@ -13,15 +13,15 @@ import type { WatchThrottles } from "../policy/call-policy";
 import { MovingTransport } from "../policy/moving-transport";
 import { RestoreCheck, type KnownStore } from "./restore-check";
 
-/** The client's parts that a watch uses. */
+/** The parts of the client that a watch depends on. */
 export interface WatchPorts {
   readonly transport: ClientTransport;
   /** Sends the requests to open a stream. Default: `transport`. */
   readonly requests?: Requests | undefined;
   readonly pace?: WatchThrottles | undefined;
-  /** Hears that no fan-out has opened the stream, which may be a reason to move to another broker. */
+  /** Called when no fan-out has opened the stream, which may be a reason to move to another broker. */
   readonly unserved?: (() => void) | undefined;
-  /** Default: a restore isn't noticed. */
+  /** What the client knows of the store, to detect a restore. Without it, a restore isn't noticed. */
   readonly store?: KnownStore | undefined;
   readonly spans?: ClientSpans | undefined;
   readonly subjects: PublicSubjects;
@@ -33,17 +33,17 @@ export interface WatchPorts {
   readonly named?: Headers | undefined;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** `undefined`: the client has no credentials. */
+  /** The login state. `undefined` if the client has no credentials. */
   readonly login?: RequestLogin | undefined;
   /** Returns 64 random bits at each call. */
   readonly randomId: () => bigint;
   /** @throws {QuorateError} CANCELLED: the client was closed. */
   readonly mustBeOpen: () => void;
-  /** Returns the error of a connection that has given up. */
+  /** Returns the error of a connection that has closed for good, if it has. */
   readonly failure?: (() => Error | undefined) | undefined;
 }
 
-/** The stream of a watch or informer that was refused before it began. */
+/** A no-op stream, for a watch or informer that failed before it started. */
 export const NO_STREAM: WatchStream = {
   hasUnsentCommands: false,
   create: () => 0 as WatcherNumber,
@@ -54,16 +54,16 @@ export const NO_STREAM: WatchStream = {
 
 const WINDOW_BYTES = 1024 * 1024;
 const HEARTBEAT_MS = 1000;
-const ANSWER_MS = 1000;
+const HEARTBEAT_TIMEOUT_MS = 1000;
 
 /** Opens a watch stream: at the client address, or on the subjects that applications may use. */
 export function newWatchConnection(ports: WatchPorts, listener: WatchListener): WatchStream {
   const span = ports.spans?.startCall("etcdserverpb.Watch/Create");
-  return span === undefined ? connect(ports, listener) : connectIn(span, ports, listener);
+  return span === undefined ? connect(ports, listener) : connectInSpan(span, ports, listener);
 }
 
-/** The span ends with the first response. Watchers that replace the first ones later are not in its trace. */
-function connectIn(span: ClientSpan, ports: WatchPorts, listener: WatchListener): WatchStream {
+/** Opens a stream inside a span, which ends with the first response. Watchers that replace the first ones later are not in its trace. */
+function connectInSpan(span: ClientSpan, ports: WatchPorts, listener: WatchListener): WatchStream {
   let headers: Headers | undefined = { traceparent: span.traceparent };
   const stream = connect(ports, {
     ...listener,
@@ -117,14 +117,14 @@ function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
       openSubject: subjects.api("watch", "create"),
       controlSubject: (source) => subjects.watchStream(source),
       get deliverSubject() {
-        // A new subject makes the stream reopen at once. Its fan-out is probably out of the new broker's reach.
+        // After a move to another broker, a new subject makes the stream reopen at once. Its old fan-out is probably unreachable from there.
         const moves =
           transport instanceof MovingTransport && transport.moves > 0 ? `-${transport.moves}` : "";
         return `${transport.inboxPrefix?.() ?? inboxPrefix}.${name}${moves}`;
       },
       windowBytes: WINDOW_BYTES,
       heartbeatMs: HEARTBEAT_MS,
-      answerMs: ANSWER_MS,
+      answerMs: HEARTBEAT_TIMEOUT_MS,
     },
     {
       ...ports,

@@ -10,7 +10,7 @@ export interface StartingWatch {
 }
 
 /** A watch usually starts within this time. */
-const START_MS = 200;
+const START_WAIT_MS = 200;
 
 /**
  * Makes sure that a watch sees the writes which its client makes afterwards. A write waits for the watches before it. If one is slow to
@@ -18,7 +18,7 @@ const START_MS = 200;
  */
 export class StartingWatches {
   readonly #watches = new Set<StartingWatch>();
-  /** Covers the watches that are no longer in `#watches`. */
+  /** The wait for the watches that earlier writes have already taken from `#watches`. */
   #ready: Promise<void> | undefined;
 
   constructor(
@@ -36,7 +36,7 @@ export class StartingWatches {
     if (this.#watches.size === 0) return this.#ready;
     const watches = [...this.#watches];
     this.#watches.clear();
-    const ready: Promise<void> = Promise.all([this.#ready, this.#fixStarts(watches)])
+    const ready: Promise<void> = Promise.all([this.#ready, this.#ensureStartRevisions(watches)])
       .then(() => undefined)
       .finally(() => {
         if (this.#ready === ready) this.#ready = undefined;
@@ -44,10 +44,10 @@ export class StartingWatches {
     return (this.#ready = ready);
   }
 
-  async #fixStarts(watches: readonly StartingWatch[]): Promise<void> {
+  async #ensureStartRevisions(watches: readonly StartingWatch[]): Promise<void> {
     const timer = new AbortController();
     const started = Promise.all(watches.map(({ settled }) => settled)).then(() => timer.abort());
-    await delay(this.clock, START_MS, timer.signal).catch(() => undefined);
+    await delay(this.clock, START_WAIT_MS, timer.signal).catch(() => undefined);
     if (timer.signal.aborted) return;
     try {
       const revision = await Promise.race([started, this.readRevision()]);

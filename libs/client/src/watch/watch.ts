@@ -5,7 +5,7 @@ import type { WatchItem } from "@quorate/watch";
 import type { WatchStream } from "../calls/client-transport";
 import { handleEach, type Traced } from "../calls/traces";
 import type { Bytes } from "../values/bytes";
-import { isTemporary, repeat } from "../calls/repeat";
+import { isTemporary, repeat, type RepeatOptions } from "../calls/repeat";
 import { invalidArgument, QuorateError } from "../errors";
 import { rangeOf, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
@@ -30,13 +30,13 @@ import {
 export type WatchedRanges = Bytes | KeyRange | readonly (Bytes | KeyRange)[];
 
 export const WATCH_OPTIONS = {
-  /** The first revision to watch, such as that of a `range` plus one, or the `resumeRevision` of an event. One beyond the next is refused. Default: new events, which include all later writes of this client. */
+  /** The first revision to watch, such as that of a `range` plus one, or the `resumeRevision` of an event. A revision beyond the store's next one is rejected. Default: new events, which include all later writes of this client. */
   fromRevision: REVISION,
   /** Adds the previous key-value to each event. */
   previous: BOOLEAN,
   /** Leaves out all puts or all deletes. */
   without: oneOf("puts", "deletes"),
-  /** Called when nobody has served the watch for some seconds. It goes on trying, and misses no event. */
+  /** Called when no server has served the watch for some seconds. It keeps retrying, and misses no event. */
   onInterrupted: callback<() => void>(),
   /** Ends the watch without an error. */
   signal: SIGNAL,
@@ -62,7 +62,7 @@ export interface WatchEvent extends Traced {
 export class WatchCompactedError extends JsonError {
   override readonly name = "WatchCompactedError";
   readonly code = "compacted";
-  /** As in the error of a read at a compacted revision. */
+  /** The same name as in the error of a read at a compacted revision. */
   readonly failure = "compacted";
 
   /** Set if the store was restored or replaced. Events that the watch has delivered may be undone, and revisions may have gone back. */
@@ -93,6 +93,7 @@ interface Delivery {
   readonly traces: RevisionTraces | undefined;
   /** False if more events of the last revision may follow. */
   readonly isComplete: boolean;
+  /** The index of the next event to return. */
   next: number;
   /** The event at `next`, if it is decoded already. */
   ahead?: WatchEvent | undefined;
@@ -117,7 +118,7 @@ export class Watch
   readonly #settled = Promise.withResolvers<void>();
   readonly #deliveries = new Deque<Delivery>();
   readonly #started = Promise.withResolvers<number>();
-  readonly #reader = new EventReader<WatchEvent>(() => this.#take());
+  readonly #reader = new EventReader<WatchEvent>(() => this.#nextEvent());
 
   constructor(
     ranges: WatchedRanges,
@@ -132,14 +133,14 @@ export class Watch
       request = watchRequest(ranges, options);
       this.#connection = this.#connect(request);
     } catch (error) {
-      // Like every failure it is thrown where the caller waits.
+      // Like every other failure, this one is thrown where the caller awaits the watch.
       this.#connection = NO_STREAM;
       this.#reader.end(error as Error);
       this.#started.reject(error);
       return;
     }
     if (request.next === 0) this.#starting = request;
-    else void this.#refuseFuture(request.next);
+    else void this.#rejectFutureRevision(request.next);
     options.signal?.addEventListener("abort", this.#abort, { once: true });
     if (options.signal?.aborted === true) this.#abort();
   }
@@ -168,13 +169,13 @@ export class Watch
     return this.#reader.next();
   }
 
-  /** Calls `handler` for one event after the other, in the trace of its write. Resolves at the end. If the handler throws, that is the end. */
+  /** Calls `handler` for one event after the other, in the trace of the event's write. Resolves when the watch ends. If the handler throws, the watch ends. */
   forEach(handler: (event: WatchEvent) => unknown): Promise<void>;
   forEach(handler: (event: WatchEvent) => unknown, extra?: unknown): Promise<void> {
     return handleEach(this, handler, extra);
   }
 
-  /** Ends the watch. A loop calls it when it is left. */
+  /** Ends the watch. `for await` calls it when the loop exits. */
   return(): Promise<IteratorResult<WatchEvent, undefined>> {
     this.#finish(this.dependencies.failure?.());
     this.#deliveries.drain();
@@ -195,33 +196,33 @@ export class Watch
       restored: (revision) => this.#finish(new WatchCompactedError(revision + 1, true)),
       interrupted: options.onInterrupted,
     });
-    const wanted = {
+    const filters = {
       prevKv: options.previous ?? false,
       noPut: options.without === "puts",
       noDelete: options.without === "deletes",
     };
-    for (const [at, { start, end }] of ranges.map((range) => dependencies.keys.range(range)).entries()) {
+    for (const [index, { start, end }] of ranges.map((range) => dependencies.keys.range(range)).entries()) {
       // Separate watchers would catch up one after the other, and so out of order.
-      const mergeWithNext = at < ranges.length - 1;
-      connection.create({ range: { key: start, rangeEnd: end }, ...wanted, mergeWithNext }, next);
+      const mergeWithNext = index < ranges.length - 1;
+      connection.create({ range: { key: start, rangeEnd: end }, ...filters, mergeWithNext }, next);
     }
     return connection;
   }
 
-  /** Such a watch would be silent, and then skip all changes before its revision. A fan-out may lag, so the leader is asked. */
-  async #refuseFuture(next: number): Promise<void> {
+  /** Fails the watch if it starts at a future revision. It would otherwise deliver nothing, and skip all changes before that revision. A fan-out may lag, so the leader is asked. */
+  async #rejectFutureRevision(next: number): Promise<void> {
     const { store, clock } = this.dependencies;
     if (store === undefined || next <= (store.last?.revision ?? 1) + 1) return;
-    const after = (error: unknown): boolean => !this.isEnded && !this.#hasEvents && isTemporary(error);
+    const shouldRetry = (error: unknown): boolean => !this.isEnded && !this.#hasEvents && isTemporary(error);
     // The watch itself reports an outage.
-    const patience = { clock, after, forMs: Number.MAX_SAFE_INTEGER };
-    const revision = await repeat(() => store.revision(), patience).catch(() => Infinity);
+    const retryOptions: RepeatOptions = { clock, after: shouldRetry, forMs: Number.MAX_SAFE_INTEGER };
+    const revision = await repeat(() => store.revision(), retryOptions).catch(() => Infinity);
     if (next <= revision + 1) return;
     const message = `Cannot watch from revision ${next}: it is a future revision, and the store is at ${revision}. Read the keys, and watch from the revision of that read plus one`;
     this.#finish(new QuorateError("OUT_OF_RANGE", message, "definite", { failure: "future-revision" }));
   }
 
-  /** No event has arrived yet, so the stream can be replaced. */
+  /** Restarts the watch after a revision. No event has arrived yet, so the stream can be replaced. */
   #beginAfter(revision: number): void {
     const request = this.#starting;
     if (request === undefined) return;
@@ -252,13 +253,13 @@ export class Watch
     }
     this.#deliveries.push({ number: delivery, events, traces, isComplete, next: 0 });
     this.#reader.wake();
-    this.#skipEmpty();
+    this.#ackConsumedDeliveries();
     if (compacted !== undefined) this.#finish(new WatchCompactedError(compacted));
   }
 
   /** Takes the next waiting event, and acknowledges a delivery after its last one. */
-  #take(): WatchEvent | undefined {
-    this.#skipEmpty();
+  #nextEvent(): WatchEvent | undefined {
+    this.#ackConsumedDeliveries();
     const delivery = this.#deliveries.peek();
     if (delivery === undefined) return undefined;
     const { keys } = this.dependencies;
@@ -273,7 +274,7 @@ export class Watch
     return traceparent === undefined ? event : Object.assign(event, { traceparent });
   }
 
-  #skipEmpty(): void {
+  #ackConsumedDeliveries(): void {
     for (let first = this.#deliveries.peek(); first !== undefined; first = this.#deliveries.peek()) {
       if (first.next < first.events.length) return;
       this.#connection.consumed(first.number);

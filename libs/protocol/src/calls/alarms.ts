@@ -12,7 +12,7 @@ export interface Alarm {
   readonly memberId: bigint;
 }
 
-/** `type` is `undefined` if the client has named an unknown one. */
+/** A request that activates or deactivates an alarm. `type` is `undefined` if the client has named an unknown one. */
 export interface AlarmRequest {
   readonly action: "activate" | "deactivate";
   readonly type: AlarmType | undefined;
@@ -33,7 +33,7 @@ export const ALARM_NAMES: Readonly<Record<AlarmType, string>> = {
 /** An unknown action means GET, and an unknown type means no type. @throws {DecodeError} */
 export function decodeAlarmQuery(bytes: Uint8Array): AlarmQuery {
   const message = decodeMessage("AlarmRequest", etcdserverpb.AlarmRequest, bytes);
-  const type = typeOf(message.alarm);
+  const type = alarmTypeFromWire(message.alarm);
   if (message.action !== ACTIVATE && message.action !== DEACTIVATE) return { action: "get", type };
   const action = message.action === ACTIVATE ? "activate" : "deactivate";
   return { action, type, memberId: unsignedId(message.memberID) };
@@ -58,10 +58,10 @@ export function wireAlarm({ type, memberId }: Alarm): etcdserverpb.AlarmMember.$
   return { memberID: wireId(memberId), alarm: wireType(type) };
 }
 
-/** Alarms of an unknown type are left out. */
+/** Converts alarms from their protobuf form. Those of an unknown type are left out. */
 export function alarmsFromWire(alarms: readonly etcdserverpb.AlarmMember.$Properties[]): Alarm[] {
   return alarms.flatMap((alarm) => {
-    const type = typeOf(alarm.alarm ?? 0);
+    const type = alarmTypeFromWire(alarm.alarm ?? 0);
     return type === undefined ? [] : [{ type, memberId: unsignedId(alarm.memberID ?? 0) }];
   });
 }
@@ -71,7 +71,7 @@ function wireType(type: AlarmType | undefined): etcdserverpb.AlarmType {
   return type === "no-space" ? etcdserverpb.AlarmType.NOSPACE : etcdserverpb.AlarmType.CORRUPT;
 }
 
-function typeOf(wire: number): AlarmType | undefined {
+function alarmTypeFromWire(wire: number): AlarmType | undefined {
   if (wire === etcdserverpb.AlarmType.NOSPACE) return "no-space";
   return wire === etcdserverpb.AlarmType.CORRUPT ? "corrupt" : undefined;
 }

@@ -36,11 +36,11 @@ export function encodeBatchRequest(calls: readonly BatchCall[]): Uint8Array {
 /** The requests are views into `bytes`. @throws {DecodeError} */
 export function decodeBatchRequest(bytes: Uint8Array): BatchCall[] {
   return decodeMessage("BatchRequest", wire.BatchRequest, bytes).calls.map((call) =>
-    call.traceparent ? Object.assign(callOf(call), { traceparent: call.traceparent }) : callOf(call),
+    call.traceparent ? Object.assign(callFromWire(call), { traceparent: call.traceparent }) : callFromWire(call),
   );
 }
 
-function callOf(call: quorate.api.v1.Call.$Properties): BatchCall {
+function callFromWire(call: quorate.api.v1.Call.$Properties): BatchCall {
   if (call.range) return { kind: "range", bytes: call.range };
   if (call.put) return { kind: "put", bytes: call.put };
   if (call.deleteRange) return { kind: "delete-range", bytes: call.deleteRange };
@@ -49,7 +49,7 @@ function callOf(call: quorate.api.v1.Call.$Properties): BatchCall {
   throw new DecodeError("Call", "its kind is not known");
 }
 
-/** One answer for each call, in the same order. */
+/** Encodes one result for each call, in the order of the calls. */
 export function encodeBatchResponse(answers: readonly BatchAnswer[]): Uint8Array {
   return wire.BatchResponse.encode({
     answers: answers.map((answer) =>
@@ -68,10 +68,7 @@ export function encodeBatchResponse(answers: readonly BatchAnswer[]): Uint8Array
   }).finish();
 }
 
-/**
- * Returns what stands before a response of this size in an encoded batch response. Encoded responses can be put one after another, so a
- * large response needs no copy.
- */
+/** Returns the bytes that precede a response of this size in an encoded batch response. Encoded entries can be concatenated, so a large response needs no copy. */
 export function batchAnswerHead(responseBytes: number): Uint8Array {
   const ok = firstFieldHead(responseBytes);
   return Uint8Array.from([...firstFieldHead(ok.length + responseBytes), ...ok]);
@@ -80,9 +77,9 @@ export function batchAnswerHead(responseBytes: number): Uint8Array {
 /** The tag and the length of a field with the number 1, such as `answers` and `ok`. */
 function firstFieldHead(length: number): number[] {
   const head = [0x0a];
-  let rest = length;
-  for (; rest > 0x7f; rest >>>= 7) head.push((rest & 0x7f) | 0x80);
-  return [...head, rest];
+  let remaining = length;
+  for (; remaining > 0x7f; remaining >>>= 7) head.push((remaining & 0x7f) | 0x80);
+  return [...head, remaining];
 }
 
 /** The responses are views into `bytes`. @throws {DecodeError} */

@@ -14,8 +14,8 @@ const UNAVAILABLE = 14;
 const DATA_LOSS = 15;
 const UNAUTHENTICATED = 16;
 
-/** The failure has no fixed text: each occurrence brings its own. */
-const DETAIL = undefined;
+/** Stands for the text of a failure that has no fixed one: each occurrence brings its own. */
+const NO_FIXED_TEXT = undefined;
 
 /**
  * The name, status code and text of each failure. Quorate's own clients decide by the name, which travels with the text. The texts are etcd's,
@@ -70,15 +70,15 @@ export const FAILURES = {
   "bad-transferee": [FAILED_PRECONDITION, "etcdserver: bad leader transferee"],
   "transfer-failed": [UNKNOWN, "etcdserver: request timed out, leader transfer took too long"],
   "no-space": [RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded"],
-  "site-refused": [FAILED_PRECONDITION, DETAIL],
-  "witness-refused": [FAILED_PRECONDITION, DETAIL],
-  "quota-exceeded": [RESOURCE_EXHAUSTED, DETAIL],
-  "quota-not-found": [NOT_FOUND, DETAIL],
-  "quota-invalid": [INVALID_ARGUMENT, DETAIL],
-  "too-many-quotas": [FAILED_PRECONDITION, DETAIL],
-  "too-many-revisions": [INVALID_ARGUMENT, DETAIL],
-  "too-much-history": [RESOURCE_EXHAUSTED, DETAIL],
-  "too-many-streams": [RESOURCE_EXHAUSTED, DETAIL],
+  "site-refused": [FAILED_PRECONDITION, NO_FIXED_TEXT],
+  "witness-refused": [FAILED_PRECONDITION, NO_FIXED_TEXT],
+  "quota-exceeded": [RESOURCE_EXHAUSTED, NO_FIXED_TEXT],
+  "quota-not-found": [NOT_FOUND, NO_FIXED_TEXT],
+  "quota-invalid": [INVALID_ARGUMENT, NO_FIXED_TEXT],
+  "too-many-quotas": [FAILED_PRECONDITION, NO_FIXED_TEXT],
+  "too-many-revisions": [INVALID_ARGUMENT, NO_FIXED_TEXT],
+  "too-much-history": [RESOURCE_EXHAUSTED, NO_FIXED_TEXT],
+  "too-many-streams": [RESOURCE_EXHAUSTED, NO_FIXED_TEXT],
   "too-many-leases": [
     RESOURCE_EXHAUSTED,
     "quorate: too many leases: the leader has no memory for more. Revoke some, or give the members more memory",
@@ -123,13 +123,13 @@ export const FAILURES = {
   ],
   // etcd documents RESOURCE_EXHAUSTED but sends UNKNOWN by mistake. Clients compare the text.
   "too-many-requests": [RESOURCE_EXHAUSTED, "etcdserver: too many requests"],
-  // The home member does not lead, and the request may not go to another member.
+  // The gateway's own member is not the leader, and the request must not be forwarded to another.
   "not-leader": [FAILED_PRECONDITION, "etcdserver: not leader"],
   // The caller requires a leader, and none is known.
   "no-leader": [UNAVAILABLE, "etcdserver: no leader"],
-  // A former leader has refused the write, and a later one of the same connection has passed it meanwhile.
+  // A former leader has rejected the write, and a later write of the same connection has overtaken it meanwhile.
   "leader-changed": [UNAVAILABLE, "etcdserver: leader changed"],
-  // See write-stamp.ts. The client library sends the write again, unless it has given it up.
+  // See write-sequence.ts. The client library sends the write again, unless it has abandoned it.
   "stale-write": [
     UNAVAILABLE,
     "quorate: the write has arrived too late: the leader has changed, or a later write of its client was first",
@@ -141,9 +141,9 @@ export const FAILURES = {
     "etcdserver: request timed out, possibly due to previous leader failure",
   ],
   "timeout-connection-lost": [UNAVAILABLE, "etcdserver: request timed out, possibly due to connection lost"],
-  "no-fanout": [UNAVAILABLE, DETAIL],
-  // Go clients repeat UNAVAILABLE without a word. One that requires a leader has asked to be told.
-  "no-fanout-told": [ABORTED, DETAIL],
+  "no-fanout": [UNAVAILABLE, NO_FIXED_TEXT],
+  // Go clients retry UNAVAILABLE silently. A client that requires a leader wants to see the failure, so it gets ABORTED.
+  "no-fanout-told": [ABORTED, NO_FIXED_TEXT],
   stopped: [UNAVAILABLE, "etcdserver: server stopped"],
   "audit-log-behind": [
     UNAVAILABLE,
@@ -151,15 +151,15 @@ export const FAILURES = {
   ],
   // A client of etcd can't connect to a member that is down, and sees UNAVAILABLE. So it retries at another endpoint.
   "member-unreachable": [UNAVAILABLE, "etcdserver: server stopped"],
-  malformed: [INVALID_ARGUMENT, DETAIL],
-  "unsupported-content-type": [INVALID_ARGUMENT, DETAIL],
-  "message-too-large": [RESOURCE_EXHAUSTED, DETAIL],
+  malformed: [INVALID_ARGUMENT, NO_FIXED_TEXT],
+  "unsupported-content-type": [INVALID_ARGUMENT, NO_FIXED_TEXT],
+  "message-too-large": [RESOURCE_EXHAUSTED, NO_FIXED_TEXT],
   // The rest of the message didn't come in time.
-  "late-message": [DEADLINE_EXCEEDED, DETAIL],
+  "late-message": [DEADLINE_EXCEEDED, NO_FIXED_TEXT],
   // A gRPC stream has broken messages, or the wrong number of them.
-  "unreadable-message": [INTERNAL, DETAIL],
+  "unreadable-message": [INTERNAL, NO_FIXED_TEXT],
   "unknown-service": [NOT_FOUND, "unknown service"],
-  unimplemented: [UNIMPLEMENTED, DETAIL],
+  unimplemented: [UNIMPLEMENTED, NO_FIXED_TEXT],
   // The lock's key does not exist any more: its lease has expired, or a client deleted it.
   "session-expired": [UNKNOWN, "mutex: session is expired"],
   "not-elected": [UNKNOWN, "election: not leader"],
@@ -168,7 +168,7 @@ export const FAILURES = {
   // The caller's own deadline has passed. It may still read the response.
   "deadline-exceeded": [DEADLINE_EXCEEDED, "context deadline exceeded"],
   // etcd sends errors without a status of their own as UNKNOWN, with the internal text.
-  internal: [UNKNOWN, DETAIL],
+  internal: [UNKNOWN, NO_FIXED_TEXT],
 } as const satisfies Record<string, readonly [code: number, text: string | undefined]>;
 
 export type FailureName = keyof typeof FAILURES;

@@ -1,16 +1,14 @@
-/*
- * A queue that has filled the store shrinks only if its workers may still write. So a worker marks its transactions and lease grants,
- * and the leader lets them use a margin beyond the space quota.
+/**
+ * A queue that has filled the store shrinks only if its workers may still write. So a worker flags its transactions and lease grants, and the leader lets them use a *margin*: headroom beyond the space quota.
  *
- * The mark is field 1000 with the value 1, at the start of the encoded request. Decoders skip it as an unknown field, so it doesn't
- * change how a member applies the request.
+ * The flag is field 1000 with the value 1, at the start of the encoded request. Decoders skip it as an unknown field, so it doesn't change how a member applies the request.
  */
-const MARK = Uint8Array.of(0xc0, 0x3e, 0x01);
+const MARGIN_FLAG = Uint8Array.of(0xc0, 0x3e, 0x01);
 
 export function withMarginMark(request: Uint8Array): Uint8Array {
-  return Buffer.concat([MARK, request]);
+  return Buffer.concat([MARGIN_FLAG, request]);
 }
 
 export function hasMarginMark(request: Uint8Array): boolean {
-  return MARK.every((byte, at) => request[at] === byte);
+  return MARGIN_FLAG.every((byte, index) => request[index] === byte);
 }

@@ -1,4 +1,4 @@
-// The mark with which a worker of a queue asks for jobs that no other worker is about to take. See proto/api/v1/offers.proto.
+// An extra field on a range request, with which a queue's worker asks the leader for *offers*: jobs that no other worker is about to take. See proto/api/v1/offers.proto.
 import type { RangeRequest } from "@quorate/mvcc";
 import { decodeMessage, quorate } from "../encoding/messages";
 import { isLongRange } from "./range-pages";
@@ -16,23 +16,27 @@ export interface OfferRequest {
 export const OFFERED_JOBS_MAX = 128;
 
 /** The tag of field 1001. */
-const TAG = Uint8Array.of(0xca, 0x3e);
+const OFFER_FIELD_TAG = Uint8Array.of(0xca, 0x3e);
 
 export function withOfferMark(range: Uint8Array, offer: OfferRequest): Uint8Array {
   return Buffer.concat([OfferMark.encode({ offer }).finish(), range]);
 }
 
 export function hasOfferMark(range: Uint8Array): boolean {
-  return range[0] === TAG[0] && range[1] === TAG[1];
+  return range[0] === OFFER_FIELD_TAG[0] && range[1] === OFFER_FIELD_TAG[1];
 }
 
-/** False for a marked range that may be long. Requests for offers share batches, so it would delay those of other workers. */
+/** Returns whether a range is a request for offers that is short enough to be served as one. Such requests share batches, so a long range would delay those of other workers. */
 export function asksForOffers(bytes: Uint8Array, range: RangeRequest): boolean {
   const hasFewJobs = range.limit > 0 && range.limit <= OFFERED_JOBS_MAX;
   return hasOfferMark(bytes) && hasFewJobs && !isLongRange({ ...range, limit: 1 });
 }
 
-/** @returns `undefined` for an ordinary range. @throws {DecodeError} */
+/**
+ * Decodes the request for offers in a range request. Returns `undefined` for an ordinary range.
+ *
+ * @throws {DecodeError}
+ */
 export function offerRequestOf(range: Uint8Array): OfferRequest | undefined {
   if (!hasOfferMark(range)) return undefined;
   const { offer } = decodeMessage("OfferMark", OfferMark, range);

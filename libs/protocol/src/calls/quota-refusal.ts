@@ -1,6 +1,6 @@
 import { binaryString, utf8 } from "@quorate/base";
 
-/** What a quota is for. Exactly one of the two is not empty. */
+/** The prefix or the user that a quota applies to. Exactly one of the two is not empty. */
 interface QuotaSubject {
   readonly prefix: Uint8Array;
   readonly user: string;
@@ -8,12 +8,12 @@ interface QuotaSubject {
 
 type QuotaLimitName = keyof typeof QUOTA_UNITS;
 
-/** What a refusal by a quota tells. It travels as the details of the failure "quota-exceeded". */
+/** The details of an exceeded quota. They are sent with the failure "quota-exceeded". */
 export interface QuotaRefusal extends QuotaSubject {
   readonly name: QuotaLimitName;
   readonly limit: number;
   readonly use: number;
-  /** For a rate: when the request may be repeated. */
+  /** For a rate limit: the milliseconds after which the request may be retried. */
   readonly retryMs?: number | undefined;
 }
 
@@ -27,21 +27,21 @@ export const QUOTA_UNITS = {
   watchers: "watchers",
 };
 
-/** The text of a refusal by a rate or by the limit of watchers. `quotaErrorText` has those that members decide. */
+/** Formats the error for an exceeded rate limit or watcher limit. `quotaErrorText` formats those for the limits that members enforce. */
 export function quotaRefusalText(refusal: QuotaRefusal, added = 1): string {
   const { use, retryMs } = refusal;
-  const more = added > 1 ? `; the request would add ${added}` : "";
+  const addition = added > 1 ? `; the request would add ${added}` : "";
   const advice = retryMs === undefined ? "Close watches, or raise the quota" : `Try again in ${retryMs} ms`;
-  return `quorate: quota exceeded: ${quotaLimitText(refusal)} and uses ${use}${more}. ${advice}`;
+  return `quorate: quota exceeded: ${quotaLimitText(refusal)} and uses ${use}${addition}. ${advice}`;
 }
 
-/** `prefix "/a/" has a limit of 5 keys`. It is the same for all refusals by one limit. */
+/** Formats a limit, such as `prefix "/a/" has a limit of 5 keys`. The text is the same for all requests that one limit rejects. */
 export function quotaLimitText(refusal: QuotaRefusal): string {
   return `${quotaSubjectText(refusal)} has a limit of ${refusal.limit} ${QUOTA_UNITS[refusal.name]}`;
 }
 
 interface QuotaDetails {
-  /** In base64. */
+  /** The prefix, in base64. */
   readonly prefix?: string;
   readonly user?: string;
   readonly resource: QuotaLimitName;
@@ -73,7 +73,7 @@ export function quotaRefusalOf(details: string | undefined): QuotaRefusal | unde
   }
 }
 
-/** `prefix "/a/"` or `user "ann"`, in ASCII, because the text travels in headers. */
+/** Formats a quota's subject as `prefix "/a/"` or `user "ann"`. The text is ASCII, because it is sent in headers. */
 export function quotaSubjectText({ prefix, user }: QuotaSubject): string {
   const name = binaryString(user === "" ? prefix : utf8(user)).replace(
     /[^ -~]|["\\]/g,

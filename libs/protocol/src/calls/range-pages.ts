@@ -30,13 +30,13 @@ const COUNT = tag(4, VARINT);
  */
 export function rangePageOf(response: Uint8Array): RangePage {
   try {
-    return pageOf(response);
+    return readRangeFields(response);
   } catch (cause) {
     throw new DecodeError("RangeResponse", undefined, { cause });
   }
 }
 
-function pageOf(response: Uint8Array): RangePage {
+function readRangeFields(response: Uint8Array): RangePage {
   const reader = Reader.create(response);
   let header = response.subarray(0, 0);
   let start = 0;
@@ -45,17 +45,17 @@ function pageOf(response: Uint8Array): RangePage {
   let count = 0;
   let more = false;
   while (reader.pos < reader.len) {
-    const at = reader.pos;
-    const found = reader.uint32();
-    if (found === KVS) {
-      if (keys === 0) start = at;
+    const fieldStart = reader.pos;
+    const fieldTag = reader.uint32();
+    if (fieldTag === KVS) {
+      if (keys === 0) start = fieldStart;
       reader.skipType(BYTES);
       end = reader.pos;
       keys += 1;
-    } else if (found === HEADER) header = reader.bytes();
-    else if (found === MORE) more = reader.bool();
-    else if (found === COUNT) count = saturatingNumber(reader.int64() as WireInt64);
-    else reader.skipType(found & 7);
+    } else if (fieldTag === HEADER) header = reader.bytes();
+    else if (fieldTag === MORE) more = reader.bool();
+    else if (fieldTag === COUNT) count = saturatingNumber(reader.int64() as WireInt64);
+    else reader.skipType(fieldTag & 7);
   }
   return {
     kvs: response.subarray(start, end),
@@ -105,8 +105,8 @@ export function headerRevisionOf(response: Uint8Array): number {
   return saturatingNumber(etcdserverpb.ResponseHeader.decode(reader.bytes()).revision);
 }
 
-/** Reading fewer keys takes less time than the request itself. */
-const SHORT_KEYS = 100;
+/** The largest limit of a range that counts as short. Reading that many keys takes less time than the request itself. */
+const SHORT_RANGE_KEYS_MAX = 100;
 
 type RangeFilter = "minModRevision" | "maxModRevision" | "minCreateRevision" | "maxCreateRevision";
 type RangeSize = Pick<RangeRequest, "rangeEnd" | "limit" | "countOnly"> &
@@ -125,5 +125,5 @@ export function isLongRange(range: RangeSize): boolean {
     range.maxCreateRevision,
   ];
   const isFiltered = bounds.some((bound) => bound !== undefined && bound !== 0);
-  return countOnly || isSorted || isFiltered || limit <= 0 || limit > SHORT_KEYS;
+  return countOnly || isSorted || isFiltered || limit <= 0 || limit > SHORT_RANGE_KEYS_MAX;
 }

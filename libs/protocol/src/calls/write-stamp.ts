@@ -1,12 +1,9 @@
 /**
- * Fences the writes that a client has given up, so that they can't undo its later ones.
+ * Fences the writes that a client has abandoned, so that they can't undo its later ones.
  *
- * A write without a response may still wait in a paused gateway, and reach the leader at any later time. So a client numbers its messages of
- * writes, and each of them tells the highest number that it has given up. The leader remembers that number, and refuses all up to it.
+ * A write without a response may still wait in a paused gateway, and reach the leader at any later time. So a client gives each message of writes a sequence number, and each message also carries the highest number that the client has abandoned. The leader remembers that number, and rejects all messages up to it.
  *
- * Only the leader remembers, and only in memory. Replicating the numbers would cost every write, and they could never be deleted. Instead
- * each message names the *epoch* of that memory, and is valid only in it. A new leader begins a new epoch, and so does a leader whose memory
- * is full. A client learns the epoch from a refusal, and sends again only those writes that it still waits for.
+ * Only the leader remembers, and only in memory. Replicating the numbers would cost every write, and they could never be deleted. Instead each message names the *epoch* of the leader's table, and is valid only in it. A new leader starts a new epoch, and so does a leader whose table is full. A client learns the epoch from a rejection, and resends only those writes that it still waits for.
  */
 
 export interface WriteStamp {
@@ -18,30 +15,34 @@ export interface WriteStamp {
   readonly givenUp: number;
   /** True if the message has several writes of one key, which must keep their order. */
   readonly repeatsKeys: boolean;
-  /** From the last refusal. It means nothing to the client. */
+  /** The leader's epoch, from the last rejection. It is opaque to the client. */
   readonly epoch: string;
 }
 
 export const WRITE_STAMP_HEADER = "Quorate-Write";
-/** No leader has it, so a client's first write is refused with the right one. */
+/** A client's initial epoch. No leader has it, so the first write is rejected, and the rejection carries the right one. */
 export const NO_EPOCH = "0";
 
-const STAMP = /^(\d{1,16}) (\d{1,15}) (\d{1,15}) ([01]) ([\d.]{1,40})$/;
+const HEADER_PATTERN = /^(\d{1,16}) (\d{1,15}) (\d{1,15}) ([01]) ([\d.]{1,40})$/;
 
-export function writeStampText({ client, sequence, givenUp, repeatsKeys, epoch }: WriteStamp): string {
-  return `${client} ${sequence} ${givenUp} ${repeatsKeys ? 1 : 0} ${epoch}`;
+export function writeStampText({ client, sequence, givenUp: highestAbandoned, repeatsKeys, epoch }: WriteStamp): string {
+  return `${client} ${sequence} ${highestAbandoned} ${repeatsKeys ? 1 : 0} ${epoch}`;
 }
 
-/** @returns `undefined` if the text is no stamp. */
+/**
+ * Parses the value of the header. Returns `undefined` if it is malformed.
+ *
+ * @returns `undefined` if the text is no stamp.
+ */
 export function writeStampOf(text: string): WriteStamp | undefined {
-  const fields = STAMP.exec(text);
+  const fields = HEADER_PATTERN.exec(text);
   if (fields === null) return undefined;
-  const [, client, sequence, givenUp, repeatsKeys, epoch] = fields;
+  const [, client, sequence, highestAbandoned, repeatsKeys, epoch] = fields;
   if (!Number.isSafeInteger(Number(client))) return undefined;
   return {
     client: Number(client),
     sequence: Number(sequence),
-    givenUp: Number(givenUp),
+    givenUp: Number(highestAbandoned),
     repeatsKeys: repeatsKeys === "1",
     epoch: epoch!,
   };

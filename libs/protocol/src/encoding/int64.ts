@@ -40,7 +40,7 @@ export function revisionOf(value: WireInt64 | null | undefined): Revision {
   return counterOf(value, "revision") as Revision;
 }
 
-/** An unsigned 64-bit id (cluster, member), 0 to 2^64-1. */
+/** Converts an unsigned 64-bit id (of a cluster or member) to a bigint from 0 to 2^64-1. */
 export function unsignedId(value: WireInt64): bigint {
   if (typeof value === "number") return BigInt(value);
   halves[0] = value.low;
@@ -48,7 +48,7 @@ export function unsignedId(value: WireInt64): bigint {
   return unsignedCell[0]!;
 }
 
-/** A signed 64-bit id (lease). */
+/** Converts a signed 64-bit id (of a lease) to a bigint. */
 export function signedId(value: WireInt64): bigint {
   if (typeof value === "number") return BigInt(value);
   if (value.low === 0 && value.high === 0) return 0n;

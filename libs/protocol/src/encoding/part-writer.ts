@@ -15,7 +15,7 @@ const EMPTY = new Uint8Array(0);
 export class PartWriter {
   #part: Uint8Array = EMPTY;
   #used = 0;
-  #full: Uint8Array[] = [];
+  #fullParts: Uint8Array[] = [];
 
   /** @param allocate Returns memory for a part. Not from a pool, because a part moves to another thread together with its memory. */
   constructor(
@@ -25,18 +25,18 @@ export class PartWriter {
 
   /** Takes the parts that are complete. Each has its own memory. */
   takeFull(): readonly Uint8Array[] {
-    if (this.#full.length === 0) return [];
-    const full = this.#full;
-    this.#full = [];
+    if (this.#fullParts.length === 0) return [];
+    const full = this.#fullParts;
+    this.#fullParts = [];
     return full;
   }
 
   /** Takes the only part of a message that fills it exactly. Nothing may be written after that. */
   takeWhole(): Uint8Array {
-    invariant(this.#used === this.partBytes && this.#full.length === 0, "the size of a message is known");
-    const whole = this.#part;
+    invariant(this.#used === this.partBytes && this.#fullParts.length === 0, "the size of a message is known");
+    const part = this.#part;
     this.#part = EMPTY;
-    return whole;
+    return part;
   }
 
   /** Takes the last part, which may be empty. Nothing may be written after that. */
@@ -94,12 +94,12 @@ export class PartWriter {
       this.#used += value.length;
       return;
     }
-    for (let at = 0; at < value.length;) {
-      this.#makeRoom();
-      const taken = Math.min(value.length - at, this.partBytes - this.#used);
-      this.#part.set(at === 0 && taken === value.length ? value : value.subarray(at, at + taken), this.#used);
-      this.#used += taken;
-      at += taken;
+    for (let offset = 0; offset < value.length;) {
+      this.#ensureSpace();
+      const length = Math.min(value.length - offset, this.partBytes - this.#used);
+      this.#part.set(offset === 0 && length === value.length ? value : value.subarray(offset, offset + length), this.#used);
+      this.#used += length;
+      offset += length;
     }
   }
 
@@ -109,7 +109,7 @@ export class PartWriter {
     this.#varint(length, 0);
   }
 
-  /** Both halves may be signed. */
+  /** Writes a 64-bit varint from its two 32-bit halves, which may be signed. */
   #varint(low: number, high: number): void {
     let lower = low >>> 0;
     let upper = high >>> 0;
@@ -122,13 +122,13 @@ export class PartWriter {
   }
 
   #byte(value: number): void {
-    if (this.#used === this.#part.length) this.#makeRoom();
+    if (this.#used === this.#part.length) this.#ensureSpace();
     this.#part[this.#used++] = value;
   }
 
-  #makeRoom(): void {
+  #ensureSpace(): void {
     if (this.#used < this.#part.length) return;
-    if (this.#used > 0) this.#full.push(this.#part);
+    if (this.#used > 0) this.#fullParts.push(this.#part);
     this.#part = this.allocate(this.partBytes);
     this.#used = 0;
   }
@@ -176,7 +176,7 @@ function varintSize(low: number, high: number): number {
   return bits === 0 ? 1 : ((bits + 6) / 7) | 0;
 }
 
-/** Most numbers are small, and need no division. */
+/** Returns the upper 32 bits of a number. Most numbers are small, and need no division. */
 function upperHalfOf(value: number): number {
   return value >>> 0 === value ? 0 : Math.floor(value / TWO_TO_32);
 }

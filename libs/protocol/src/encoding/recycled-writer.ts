@@ -1,10 +1,10 @@
 import { BufferWriter, Writer } from "protobufjs/minimal";
 
-/** Larger buffers are not kept for reuse. */
-const KEPT_BYTES_MAX = 16 * 1024 * 1024;
+/** The largest buffer that is kept for reuse. */
+const REUSED_BYTES_MAX = 16 * 1024 * 1024;
 const EMPTY = new Uint8Array(0);
 
-let spare: Uint8Array | undefined;
+let spareBuffer: Uint8Array | undefined;
 
 /**
  * A writer that reuses the buffer of the last one. The original writer starts with 128 bytes and doubles them, copying
@@ -13,9 +13,9 @@ let spare: Uint8Array | undefined;
 export class RecycledWriter extends BufferWriter {
   constructor() {
     super();
-    if (spare === undefined) return;
-    this.buf = spare;
-    spare = undefined; // another writer may start before this one finishes
+    if (spareBuffer === undefined) return;
+    this.buf = spareBuffer;
+    spareBuffer = undefined; // another writer may start before this one finishes
   }
 
   /** protobufjs calls this before it writes `bytes` more. Its own version computes a negative size from 1 GiB on. */
@@ -43,7 +43,7 @@ export class RecycledWriter extends BufferWriter {
   }
 
   #release(): void {
-    if (this.buf.length <= KEPT_BYTES_MAX && this.buf.length > (spare?.length ?? 0)) spare = this.buf;
+    if (this.buf.length <= REUSED_BYTES_MAX && this.buf.length > (spareBuffer?.length ?? 0)) spareBuffer = this.buf;
     this.buf = EMPTY;
     this.view = null;
     this.pos = 0;

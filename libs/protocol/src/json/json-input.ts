@@ -22,7 +22,7 @@ export interface JsonInputOptions {
   readonly text?: boolean;
 }
 
-interface Place {
+interface JsonLocation {
   readonly options: JsonInputOptions;
   /** The field, such as `compare[0].range_end`. */
   readonly path: string;
@@ -34,8 +34,8 @@ export function messageOfJson(type: Type, json: JsonValue, options: JsonInputOpt
   return readMessage(type, json, { options, path: "", depth: 0 });
 }
 
-function readMessage(type: Type, json: JsonValue, place: Place): MessageObject {
-  const { options, path, depth } = place;
+function readMessage(type: Type, json: JsonValue, location: JsonLocation): MessageObject {
+  const { options, path, depth } = location;
   const { strict } = options;
   if (typeof json !== "object" || json === null || Array.isArray(json))
     throw mismatch(path, "an object", json);
@@ -43,11 +43,11 @@ function readMessage(type: Type, json: JsonValue, place: Place): MessageObject {
   const fields = inputFieldsOf(type);
   const message: MessageObject = {};
   const oneofs = new Set<object>();
-  for (const [name, value] of fieldsIn(type, json)) {
+  for (const [name, value] of unwrapOneofs(type, json)) {
     const field = fields.get(name);
     if (field === undefined && strict === true) throw unknownField(type, name, path);
     if (field === undefined || value === null) continue;
-    const fieldPath = pathOf(path, name);
+    const fieldPath = joinPath(path, name);
     if (Object.hasOwn(message, field.name)) throw new JsonMappingError(fieldPath, "given twice");
     if (isOneofMember(field)) {
       if (oneofs.has(field.partOf!)) {
@@ -55,21 +55,21 @@ function readMessage(type: Type, json: JsonValue, place: Place): MessageObject {
       }
       oneofs.add(field.partOf!);
     }
-    const inside: Place = { options, path: fieldPath, depth };
-    const read = field.repeated ? readList(field, value, inside) : readOne(field, value, inside);
+    const fieldLocation: JsonLocation = { options, path: fieldPath, depth };
+    const fieldValue = field.repeated ? readList(field, value, fieldLocation) : readValue(field, value, fieldLocation);
     // In protobuf an empty `range_end` differs from a missing one. In JSON both mean missing, as in etcd.
-    if (field.partOf?.isProto3Optional && read instanceof Uint8Array && read.length === 0) continue;
-    message[field.name] = read;
+    if (field.partOf?.isProto3Optional && fieldValue instanceof Uint8Array && fieldValue.length === 0) continue;
+    message[field.name] = fieldValue;
   }
   if (strict === true && type.name === "Compare") completeCompare(message, path);
   return message;
 }
 
 /**
- * Go programs that print etcd's structs, and `etcdctl -w json`, show the chosen member of a oneof one level deeper:
+ * Returns the fields of a JSON object, with Go's oneof wrappers removed. Go programs that print etcd's structs, and `etcdctl -w json`, show the chosen member of a oneof one level deeper:
  * `{"Request":{"request_put":{}}}`.
  */
-function fieldsIn(type: Type, json: { [name: string]: JsonValue }): [string, JsonValue][] {
+function unwrapOneofs(type: Type, json: { [name: string]: JsonValue }): [string, JsonValue][] {
   const oneofs = goOneofsOf(type);
   if (oneofs.size === 0) return Object.entries(json);
   return Object.entries(json).flatMap(([name, value]): [string, JsonValue][] => {
@@ -78,29 +78,29 @@ function fieldsIn(type: Type, json: { [name: string]: JsonValue }): [string, Jso
   });
 }
 
-function pathOf(path: string, name: string): string {
+function joinPath(path: string, name: string): string {
   return path === "" ? name : `${path}.${name}`;
 }
 
 /** @param path The message that has the field. */
 function unknownField(type: Type, name: string, path: string): JsonMappingError {
-  const known = type.fieldsArray.map((field) => field.name);
-  const nearest = nearestName(name, known);
+  const fieldNames = type.fieldsArray.map((field) => field.name);
+  const nearest = nearestName(name, fieldNames);
   const hint =
     nearest === undefined
-      ? `${type.name} has ${known.join(", ") || "no fields"}`
+      ? `${type.name} has ${fieldNames.join(", ") || "no fields"}`
       : `did you mean ${nearest}?`;
-  return new JsonMappingError(pathOf(path, shortened(name)), `unknown field; ${hint}`);
+  return new JsonMappingError(joinPath(path, truncate(name)), `unknown field; ${hint}`);
 }
 
-function readList(field: Field, json: JsonValue, place: Place): unknown[] {
-  const { options, path, depth } = place;
+function readList(field: Field, json: JsonValue, location: JsonLocation): unknown[] {
+  const { options, path, depth } = location;
   if (!Array.isArray(json)) throw mismatch(path, "an array", json);
-  return json.map((item, at) => readOne(field, item, { options, path: `${path}[${at}]`, depth }));
+  return json.map((item, index) => readValue(field, item, { options, path: `${path}[${index}]`, depth }));
 }
 
-function readOne(field: Field, json: JsonValue, place: Place): unknown {
-  const { options, path, depth } = place;
+function readValue(field: Field, json: JsonValue, location: JsonLocation): unknown {
+  const { options, path, depth } = location;
   if (field.resolvedType instanceof Enum) return readEnum(field.resolvedType, json, path);
   if (field.resolvedType !== null)
     return readMessage(field.resolvedType, json, { options, path, depth: depth + 1 });
@@ -141,18 +141,18 @@ function readEnum(type: Enum, json: JsonValue, path: string): number {
 
 /** Returns a Long with the right 64 bits. Its signedness doesn't matter for encoding. */
 function readInteger(json: JsonValue, path: string, low: bigint, high: bigint): Long {
-  const value = integerOf(json);
+  const value = parseInteger(json);
   if (value === undefined) throw mismatch(path, "an integer, as a number or a string", json);
   if (value < low || value > high) throw mismatch(path, `an integer from ${low} to ${high}`, json);
   return wireId(value);
 }
 
-function integerOf(json: JsonValue): bigint | undefined {
+function parseInteger(json: JsonValue): bigint | undefined {
   if (typeof json === "bigint") return json;
   // A larger number has already lost digits.
   if (typeof json === "number") return Number.isSafeInteger(json) ? BigInt(json) : undefined;
   if (typeof json !== "string" || !NUMBER.test(json)) return undefined;
-  return /^-?\d{1,20}$/.test(json) ? BigInt(json) : integerOf(Number(json));
+  return /^-?\d{1,20}$/.test(json) ? BigInt(json) : parseInteger(Number(json));
 }
 
 /** A number as JSON writes it. */
@@ -177,8 +177,8 @@ function readBytes(json: JsonValue, path: string, strict: boolean): Uint8Array {
   const text = json.includes("\n") ? json.replace(/[\r\n]/g, "") : json;
   const digits = text.replace(/={1,2}$/, "");
   const padded = digits.length !== text.length;
-  const shaped = digits.length % 4 !== 1 && (!padded || text.length % 4 === 0);
-  if (!shaped || !(/^[A-Za-z0-9+/]*$/.test(digits) || /^[A-Za-z0-9_-]*$/.test(digits))) {
+  const hasValidLength = digits.length % 4 !== 1 && (!padded || text.length % 4 === 0);
+  if (!hasValidLength || !(/^[A-Za-z0-9+/]*$/.test(digits) || /^[A-Za-z0-9_-]*$/.test(digits))) {
     throw notBase64(path, json);
   }
   if (strict && !padded && digits.length % 4 !== 0 && isPlainText(digits, bytes)) throw notBase64(path, json);
@@ -196,22 +196,22 @@ function isPlainText(digits: string, bytes: Buffer): boolean {
 }
 
 function notBase64(path: string, text: string): JsonMappingError {
-  const given = describe(text);
+  const shown = describe(text);
   const encoded =
     text.length > 30 ? "" : `: ${JSON.stringify(Buffer.from(text).toString("base64"))} for this text`;
-  return new JsonMappingError(path, `expected bytes in base64, given ${given}. Encode it first${encoded}`);
+  return new JsonMappingError(path, `expected bytes in base64, given ${shown}. Encode it first${encoded}`);
 }
 
-function mismatch(path: string, expected: string, given: JsonValue): JsonMappingError {
-  return new JsonMappingError(path, `expected ${expected}, given ${describe(given)}`);
+function mismatch(path: string, expected: string, actual: JsonValue): JsonMappingError {
+  return new JsonMappingError(path, `expected ${expected}, given ${describe(actual)}`);
 }
 
 function describe(json: JsonValue): string {
   if (Array.isArray(json)) return "an array";
   if (typeof json === "object") return json === null ? "null" : "an object";
-  return shortened(typeof json === "string" ? JSON.stringify(json) : String(json));
+  return truncate(typeof json === "string" ? JSON.stringify(json) : String(json));
 }
 
-function shortened(text: string): string {
+function truncate(text: string): string {
   return text.length > 40 ? `${text.slice(0, 40)}…` : text;
 }

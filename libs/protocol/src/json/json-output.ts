@@ -22,15 +22,15 @@ export function jsonOfMessage(
     const value = values[field.name];
     if (field.repeated) {
       const items = value as unknown[];
-      if (items.length > 0) json[field.name] = items.map((item) => jsonOfValue(field, item, options));
+      if (items.length > 0) json[field.name] = items.map((item) => valueToJson(field, item, options));
     } else if (isOneofMember(field) || !isEmptyBytes(value)) {
-      json[field.name] = jsonOfValue(field, value, options);
+      json[field.name] = valueToJson(field, value, options);
     }
   }
   return json;
 }
 
-function jsonOfValue(field: Field, value: unknown, options: JsonOutputOptions): JsonValue {
+function valueToJson(field: Field, value: unknown, options: JsonOutputOptions): JsonValue {
   if (field.resolvedType instanceof Enum) {
     return field.resolvedType.valuesById[value as number] ?? (value as number);
   }
@@ -41,11 +41,11 @@ function jsonOfValue(field: Field, value: unknown, options: JsonOutputOptions): 
     return isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString("base64") };
   }
   // The rest are scalars that JSON supports, and 64-bit integers, which become strings.
-  return typeof value === "object" ? digitsOf(value as Long) : (value as JsonValue);
+  return typeof value === "object" ? formatLong(value as Long) : (value as JsonValue);
 }
 
-/** `Long.toString` divides again and again, and each response has two ids that use all 64 bits. */
-function digitsOf(value: Long): string {
+/** Formats a 64-bit integer in decimal. `Long.toString` is slow because it divides repeatedly, and each response has two ids that use all 64 bits. */
+function formatLong(value: Long): string {
   if (value.high === 0) return `${value.low >>> 0}`;
   return `${value.unsigned ? unsignedId(value) : signedId(value)}`;
 }

@@ -8,13 +8,13 @@ import { decodeMessage } from "../encoding/messages";
  * The amount of encoded bytes that are converted at once, which takes a fraction of a millisecond. A single larger
  * value can't be divided.
  */
-const PIECE_BYTES = 64 * 1024;
+const CHUNK_BYTES = 64 * 1024;
 
 const LENGTH_DELIMITED = 2;
 
 /**
- * Converts an encoded message to JSON in pieces, so that a text of any length can be created and sent step by step.
- * Joined together, the pieces are the JSON of `messageToJson`.
+ * Converts an encoded message to JSON in chunks, so that a text of any length can be created and sent step by step.
+ * Joined together, the chunks are the JSON of `messageToJson`.
  *
  * @param type Full name: `etcdserverpb.RangeResponse`.
  * @param bytes Encoded by our own nodes: all occurrences of a field are adjacent.
@@ -26,14 +26,14 @@ export function* jsonPieces(
   options: JsonOutputOptions = {},
 ): Generator<Uint8Array, void> {
   try {
-    yield* piecesOf(findMessageType(type), bytes, options);
+    yield* messageChunks(findMessageType(type), bytes, options);
   } catch (cause) {
     throw cause instanceof DecodeError ? cause : new DecodeError(type, undefined, { cause });
   }
 }
 
 /** Adjacent occurrences of one field. */
-interface Run {
+interface FieldRun {
   readonly field: Field | undefined;
   readonly start: number;
   readonly end: number;
@@ -42,63 +42,63 @@ interface Run {
   readonly isWhole: boolean;
 }
 
-function* piecesOf(type: Type, bytes: Uint8Array, options: JsonOutputOptions): Generator<Uint8Array, void> {
-  if (bytes.length <= PIECE_BYTES) {
-    yield Buffer.from(JSON.stringify(jsonOf(type, bytes, options)));
+function* messageChunks(type: Type, bytes: Uint8Array, options: JsonOutputOptions): Generator<Uint8Array, void> {
+  if (bytes.length <= CHUNK_BYTES) {
+    yield Buffer.from(JSON.stringify(decodeToJson(type, bytes, options)));
     return;
   }
   let separator = "{";
-  let open: Field | undefined;
-  for (const run of runsOf(type, bytes)) {
+  let openList: Field | undefined;
+  for (const run of fieldRuns(type, bytes)) {
     const { field } = run;
     if (field === undefined) continue; // a field of a newer version
-    if (open !== undefined && open !== field) {
+    if (openList !== undefined && openList !== field) {
       yield Buffer.from("]");
-      open = undefined;
+      openList = undefined;
     }
-    const isLarge = run.end - run.content > PIECE_BYTES && run.isWhole;
+    const isLarge = run.end - run.content > CHUNK_BYTES && run.isWhole;
     if (isLarge && field.resolvedType !== null) {
       const name =
-        open === field ? "," : `${separator}${JSON.stringify(field.name)}:${field.repeated ? "[" : ""}`;
+        openList === field ? "," : `${separator}${JSON.stringify(field.name)}:${field.repeated ? "[" : ""}`;
       yield Buffer.from(name);
-      yield* piecesOf(field.resolvedType as Type, bytes.subarray(run.content, run.end), options);
+      yield* messageChunks(field.resolvedType as Type, bytes.subarray(run.content, run.end), options);
     } else {
       // Converts a message that has only this field, and then removes the surrounding braces, or brackets for a list.
-      const text = JSON.stringify(jsonOf(type, bytes.subarray(run.start, run.end), options));
+      const text = JSON.stringify(decodeToJson(type, bytes.subarray(run.start, run.end), options));
       if (text === "{}") continue;
-      const between = field.repeated ? text.slice(1, -2) : text.slice(1, -1);
+      const inner = field.repeated ? text.slice(1, -2) : text.slice(1, -1);
       yield Buffer.from(
-        open === field ? `,${between.slice(JSON.stringify(field.name).length + 2)}` : separator + between,
+        openList === field ? `,${inner.slice(JSON.stringify(field.name).length + 2)}` : separator + inner,
       );
     }
-    if (field.repeated) open = field;
+    if (field.repeated) openList = field;
     separator = ",";
   }
-  yield Buffer.from(`${open === undefined ? "" : "]"}${separator === "{" ? "{" : ""}}`);
+  yield Buffer.from(`${openList === undefined ? "" : "]"}${separator === "{" ? "{" : ""}}`);
 }
 
-function jsonOf(type: Type, bytes: Uint8Array, options: JsonOutputOptions): ReturnType<typeof jsonOfMessage> {
+function decodeToJson(type: Type, bytes: Uint8Array, options: JsonOutputOptions): ReturnType<typeof jsonOfMessage> {
   return jsonOfMessage(type, decodeMessage(type.name, type, bytes), options);
 }
 
 /** Groups small occurrences of a field. A large occurrence is a run of its own. */
-function* runsOf(type: Type, bytes: Uint8Array): Generator<Run, void> {
+function* fieldRuns(type: Type, bytes: Uint8Array): Generator<FieldRun, void> {
   const reader = Reader.create(bytes);
-  let run: Run | undefined;
+  let run: FieldRun | undefined;
   while (reader.pos < reader.len) {
     const start = reader.pos;
     const tag = reader.uint32();
     const field = type.fieldsById[tag >>> 3];
-    let content = start;
+    let contentStart = start;
     if ((tag & 7) === LENGTH_DELIMITED) {
       const length = reader.uint32();
-      content = reader.pos;
+      contentStart = reader.pos;
       reader.skip(length);
     } else reader.skipType(tag & 7);
     const end = reader.pos;
-    const joins = run !== undefined && run.field === field && end - run.start <= PIECE_BYTES;
-    if (run !== undefined && !joins) yield run;
-    run = joins ? { ...run!, end, isWhole: false } : { field, start, end, content, isWhole: true };
+    const extendsRun = run !== undefined && run.field === field && end - run.start <= CHUNK_BYTES;
+    if (run !== undefined && !extendsRun) yield run;
+    run = extendsRun ? { ...run!, end, isWhole: false } : { field, start, end, content: contentStart, isWhole: true };
   }
   if (run !== undefined) yield run;
 }

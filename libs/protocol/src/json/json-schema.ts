@@ -5,7 +5,7 @@ import "../encoding/messages"; // sets the nesting limit, which reflection obeys
 // eslint-disable-next-line @typescript-eslint/no-require-imports
 const description = require("../../gen/protocol.json") as INamespace;
 
-let loaded: Root | undefined;
+let loadedRoot: Root | undefined;
 const typesByName = new Map<string, Type>();
 const fieldsByType = new WeakMap<Type, ReadonlyMap<string, Field>>();
 const oneofsByType = new WeakMap<Type, ReadonlySet<string>>();
@@ -55,11 +55,11 @@ export function isOneofMember(field: Field): boolean {
 
 /** Loaded on first use, because most processes never need JSON. */
 function root(): Root {
-  if (loaded === undefined) {
-    loaded = Root.fromJSON(description);
-    loaded.resolveAll();
+  if (loadedRoot === undefined) {
+    loadedRoot = Root.fromJSON(description);
+    loadedRoot.resolveAll();
   }
-  return loaded;
+  return loadedRoot;
 }
 
 /** Derives a JSON name as protoc does: removes underscores and capitalizes the letter after each. */

@@ -13,7 +13,7 @@ import { messageOfJson, type JsonInputOptions } from "./json-input";
  */
 export const JSON_NESTING_MAX = 1024;
 
-/** A JSON text has more entries than its reader allows. */
+/** A JSON text has more list entries or object fields than the caller of `parseJson` allows. */
 export class TooManyEntriesError extends SyntaxError {}
 
 /**
@@ -65,47 +65,44 @@ export function messageToJson(
   return jsonOfMessage(schema, decodeMessage(type, schema, bytes), options);
 }
 
-/** An operation of a transaction usually has three or four. */
+/** How many object fields are allowed for each list entry. An operation of a transaction usually has three or four. */
 const FIELDS_PER_ENTRY = 5;
-/**
- * V8 describes each new sequence of field names once, which takes about fifty times the bytes of the name. So one object with many
- * fields, or many objects with different ones, cost far more than a large transaction, whose objects repeat a few layouts.
- */
+/** The most distinct object layouts in one text. V8 creates a hidden class for each new sequence of field names, which takes about fifty times the bytes of the name. So one object with many fields, or many objects with different ones, cost far more than a large transaction, whose objects repeat a few layouts. */
 const LAYOUTS_MAX = 16_384;
-/** It is random, so that no client can choose names that count as one. */
-const FIRST_HASH = (Math.random() * 2 ** 32) | 0;
-/** The digits of 2^53. */
+/** The seed of the layout hashes. It is random, so that no client can choose names that collide. */
+const HASH_SEED = (Math.random() * 2 ** 32) | 0;
+/** The number of digits of 2^53. */
 const LONG_NUMBER_DIGITS = 16;
 
 /** Checks the limits before anything is built. It doesn't check that the text is JSON. @throws {SyntaxError} */
 function scan(text: string, entriesMax: number): { readonly hasLongNumber: boolean } {
   const fieldsMax = FIELDS_PER_ENTRY * entriesMax;
-  const open: number[] = [];
+  const openBrackets: number[] = [];
   /** By depth: a hash of the names that the open object has had so far. */
-  const openLayouts = [FIRST_HASH];
-  // A shorter text has too few fields.
+  const openLayouts = [HASH_SEED];
+  // A shorter text can't have enough fields to exceed the limit of layouts.
   const layouts = text.length > 4 * LAYOUTS_MAX ? new Set<number>() : undefined;
   let entries = 0;
   let fields = 0;
   let digits = 0;
-  let fieldAt = 0;
+  let fieldStart = 0;
   let hasLongNumber = false;
-  for (let at = 0; at < text.length; at += 1) {
-    const code = text.charCodeAt(at);
-    if (code === QUOTE) at = endOfString(text, at);
-    else if (code === CLOSE_OBJECT || code === CLOSE_LIST) open.pop();
-    else if (code === COLON && layouts !== undefined && open.length > 0) {
-      const layout = hashOf(openLayouts[open.length]!, text, fieldAt, at);
-      openLayouts[open.length] = layout;
-      fieldAt = at;
+  for (let index = 0; index < text.length; index += 1) {
+    const code = text.charCodeAt(index);
+    if (code === QUOTE) index = endOfString(text, index);
+    else if (code === CLOSE_OBJECT || code === CLOSE_LIST) openBrackets.pop();
+    else if (code === COLON && layouts !== undefined && openBrackets.length > 0) {
+      const layout = hashOf(openLayouts[openBrackets.length]!, text, fieldStart, index);
+      openLayouts[openBrackets.length] = layout;
+      fieldStart = index;
       if (layouts.add(layout).size > LAYOUTS_MAX)
         throw new SyntaxError(`more than ${LAYOUTS_MAX} different sequences of field names`);
     } else if (code === OPEN_OBJECT || code === OPEN_LIST || code === COMMA) {
-      if (code !== COMMA && open.push(code) > JSON_NESTING_MAX)
+      if (code !== COMMA && openBrackets.push(code) > JSON_NESTING_MAX)
         throw new SyntaxError(`nested more than ${JSON_NESTING_MAX} deep`);
-      if (code !== COMMA) openLayouts[open.length] = FIRST_HASH;
-      fieldAt = at;
-      if (open.at(-1) === OPEN_LIST) entries += 1;
+      if (code !== COMMA) openLayouts[openBrackets.length] = HASH_SEED;
+      fieldStart = index;
+      if (openBrackets.at(-1) === OPEN_LIST) entries += 1;
       else fields += 1;
       if (entries > entriesMax || fields > fieldsMax)
         throw new TooManyEntriesError(
@@ -120,10 +117,10 @@ function scan(text: string, entriesMax: number): { readonly hasLongNumber: boole
 
 /** Returns the position of the quote that ends the string which begins at `start`, or the length of the text if there is none. */
 function endOfString(text: string, start: number): number {
-  for (let at = text.indexOf('"', start + 1); at >= 0; at = text.indexOf('"', at + 1)) {
+  for (let index = text.indexOf('"', start + 1); index >= 0; index = text.indexOf('"', index + 1)) {
     let backslashes = 0;
-    while (text.charCodeAt(at - 1 - backslashes) === BACKSLASH) backslashes += 1;
-    if (backslashes % 2 === 0) return at;
+    while (text.charCodeAt(index - 1 - backslashes) === BACKSLASH) backslashes += 1;
+    if (backslashes % 2 === 0) return index;
   }
   return text.length;
 }
@@ -131,7 +128,7 @@ function endOfString(text: string, start: number): number {
 /** FNV-1a, continued from `hash` over a part of `text`. */
 function hashOf(hash: number, text: string, from: number, to: number): number {
   let result = hash;
-  for (let at = from; at < to; at += 1) result = Math.imul(result ^ text.charCodeAt(at), 0x01000193);
+  for (let index = from; index < to; index += 1) result = Math.imul(result ^ text.charCodeAt(index), 0x01000193);
   return result;
 }
 
@@ -146,14 +143,11 @@ const CLOSE_OBJECT = 0x7d;
 const OPEN_LIST = 0x5b;
 const CLOSE_LIST = 0x5d;
 
-/**
- * Node passes the original digits in `context` since version 21 (ECMAScript's "JSON.parse source text access").
- * Numbers with more digits fit into no field and are not converted: a bigint of a million digits takes seconds.
- */
+/** A reviver that turns integers beyond 2^53 into bigints. Node passes the original digits in `context` (ECMAScript's "JSON.parse source text access"). Numbers with more than 20 digits fit into no field and are not converted: a bigint of a million digits takes seconds. */
 function keepExact(_name: string, value: unknown, context?: { readonly source?: string }): unknown {
   if (typeof value !== "number" || Number.isSafeInteger(value)) return value;
   return context?.source !== undefined && INTEGER_64.test(context.source) ? BigInt(context.source) : value;
 }
 
-/** The maximum number of digits of a 64-bit integer. */
+/** Matches an integer with at most as many digits as a 64-bit one has. */
 const INTEGER_64 = /^-?\d{1,20}$/;

@@ -5,7 +5,7 @@ import { BYTES, NESTING_MAX } from "../encoding/messages";
 
 /** The most entries in all lists of one request. Transactions within the default of `--max-txn-ops` have far fewer. */
 export const LIST_ENTRIES_MAX = 65_536;
-/** A message with many requests may have so many times as many: a batch of calls, or the commands of a watch stream. */
+/** The factor by which a message with many requests may exceed the limit of one: a batch of calls, or the commands of a watch stream. */
 export const BATCH_SIZE = 4;
 
 /** Returns the limit for one request, with room for a transaction whose three lists are full. */
@@ -16,7 +16,7 @@ export function listEntriesMax(txnOpsMax: number): number {
 /** The fields of a message that are lists or contain lists, by their numbers. */
 export interface Lists {
   [field: number]: {
-    /** What each occurrence of the field counts; 0 if it is no list. `packed`: it may hold many numbers. */
+    /** How many entries each occurrence of the field counts as, or 0 if it is no list. `packed` means that one occurrence may hold many numbers. */
     readonly entries: number | "packed";
     readonly inner?: Lists;
   };
@@ -36,17 +36,17 @@ export const REQUEST_LISTS: Readonly<Record<string, Lists>> = {
   "quorate.api.v1.RevisionTimesRequest": { 1: PACKED },
 };
 
-/** A call takes much more memory than an entry of a transaction. */
+/** The list fields of a batch request. A call counts as 12 entries, because it takes much more memory than an entry of a transaction. */
 export const BATCH_LISTS: Lists = { 1: { entries: 12, inner: { 4: { entries: 0, inner: TXN } } } };
 
-/** For both WatchOpen and WatchControl. */
+/** The list fields of both WatchOpen and WatchControl. */
 export const WATCH_COMMAND_LISTS: Lists = {
   4: { entries: 1, inner: { 3: { entries: 0, inner: { 1: PACKED } } } },
 };
 
 /** True if the lists of an encoded message have more than `max` entries. A malformed message is counted as far as it can be read. */
 export function hasMoreEntries(message: Uint8Array, lists: Lists, max: number): boolean {
-  // No entry counts more than this for each of its bytes.
+  // A message counts as at most 6 entries per byte, so a short one needs no scan.
   if (message.length * 6 <= max) return false;
   const reader = Reader.create(message);
   let entries = 0;
@@ -70,7 +70,7 @@ export function hasMoreEntries(message: Uint8Array, lists: Lists, max: number): 
   try {
     count(lists, message.length, 0);
   } catch {
-    // The decoder stops at the same place, and says why.
+    // The message is malformed. The decoder stops at the same byte, and reports why.
   }
   return entries > max;
 }

@@ -1,14 +1,14 @@
 /** Returns the name that `given` probably misspells; `undefined` if none is near. */
 export function nearestName(given: string, names: Iterable<string>): string | undefined {
-  const wanted = plain(given);
-  if (wanted.length > NAME_CHARACTERS_MAX) return undefined;
+  const normalized = normalize(given);
+  if (normalized.length > NAME_CHARACTERS_MAX) return undefined;
   let nearest: string | undefined;
-  let least = Math.max(1, Math.floor(wanted.length / 3)) + 1;
+  let bestDistance = Math.max(1, Math.floor(normalized.length / 3)) + 1;
   for (const name of names) {
-    const distance = editDistance(wanted, plain(name));
-    if (distance < least) {
+    const distance = editDistance(normalized, normalize(name));
+    if (distance < bestDistance) {
       nearest = name;
-      least = distance;
+      bestDistance = distance;
     }
   }
   return nearest;
@@ -17,13 +17,13 @@ export function nearestName(given: string, names: Iterable<string>): string | un
 /** No field has a longer name, and the work grows with the length. */
 const NAME_CHARACTERS_MAX = 64;
 
-function plain(name: string): string {
+function normalize(name: string): string {
   return name.toLowerCase().replace(/[_-]/g, "");
 }
 
 /** The number of letters to insert, remove or replace (Levenshtein). */
 function editDistance(from: string, to: string): number {
-  let row = Array.from({ length: to.length + 1 }, (_, at) => at);
+  let row = Array.from({ length: to.length + 1 }, (_, index) => index);
   for (let i = 1; i <= from.length; i += 1) {
     const next = [i];
     for (let j = 1; j <= to.length; j += 1) {

@@ -1,23 +1,23 @@
 import { bytesOfBinaryString, EMPTY_BYTES, textOf } from "@quorate/base";
 import { QUOTA_UNITS, type QuotaRefusal } from "../calls/quota-refusal";
 
-const TEXT =
+const QUOTA_ERROR_PATTERN =
   /^quorate: quota exceeded: (prefix|user) "([^"]*)" has a limit of (\d+) ([a-z ]+?) and uses (\d+)(?:\. Try again in (\d+) ms)?/;
 
 /**
- * Reads a refusal by a quota from a server of 0.4.0, which sends the fields only inside its text. During an upgrade, programs must still get a
+ * Parses the quota error of a server of 0.4.0, which sends the fields only inside its text. During an upgrade, programs must still get a
  * `QuotaError` and wait for a rate.
  *
  * @returns `undefined` for the text of another error.
  */
 export function quotaRefusalInText(text: string): QuotaRefusal | undefined {
-  const [, kind, spelled = "", limit, unit, use, retryMs] = TEXT.exec(text) ?? [];
+  const [, kind, escapedName = "", limit, unit, use, retryMs] = QUOTA_ERROR_PATTERN.exec(text) ?? [];
   const name = (Object.keys(QUOTA_UNITS) as QuotaRefusal["name"][]).find(
     (each) => QUOTA_UNITS[each] === unit,
   );
   if (name === undefined) return undefined;
   const bytes = bytesOfBinaryString(
-    spelled.replace(/\\x([0-9a-f]{2})/g, (_, digits: string) =>
+    escapedName.replace(/\\x([0-9a-f]{2})/g, (_, digits: string) =>
       String.fromCharCode(Number.parseInt(digits, 16)),
     ),
   );

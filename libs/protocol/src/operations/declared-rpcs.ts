@@ -1,7 +1,7 @@
 import type { AnyNestedObject, IMethod, INamespace, IService, IType } from "protobufjs/light";
 import { etcdserverpb, grpc, quorate, v3electionpb, v3lockpb } from "../encoding/messages";
 
-// Every gateway asks these questions at its start. They read the plain description, because reflection would take a megabyte.
+// Every gateway calls these functions at its start. They read the plain JSON description of the protos, because reflection would take a megabyte.
 
 // `require` and not `import`: the file lies outside of `src`, and bundlers inline it either way.
 // eslint-disable-next-line @typescript-eslint/no-require-imports
@@ -16,18 +16,20 @@ export interface RpcSchema {
 }
 
 /**
+ * Returns the request and response types of a method.
+ *
  * @param name For example `etcdserverpb.KV/Range`, as in the path of a gRPC call. Must come from a route, not from a
  *   client.
  * @throws {Error} There is no such service or method.
  */
 export function rpcSchemaOf(name: string): RpcSchema {
   const [service = "", method = ""] = name.split("/");
-  const declared = declaredAt(service);
+  const declared = findDeclaration(service);
   const rpc = declared !== undefined && isService(declared) ? declared.methods[method] : undefined;
   if (rpc === undefined) throw new Error(`no such method: ${name}`);
   return {
-    request: fullNameOf(rpc.requestType, service)!,
-    response: fullNameOf(rpc.responseType, service)!,
+    request: resolveTypeName(rpc.requestType, service)!,
+    response: resolveTypeName(rpc.responseType, service)!,
     requestStream: rpc.requestStream === true,
     responseStream: rpc.responseStream === true,
   };
@@ -39,23 +41,23 @@ export function rpcSchemaOf(name: string): RpcSchema {
  * @param types Full names: `etcdserverpb.RangeRequest`.
  */
 export function fieldsByMessage(types: readonly string[]): Readonly<Record<string, readonly string[]>> {
-  const found: Record<string, readonly string[]> = {};
+  const fieldsByName: Record<string, readonly string[]> = {};
   const add = (fullName: string | undefined): void => {
     if (fullName === undefined) return;
     const name = fullName.slice(fullName.lastIndexOf(".") + 1);
-    const { fields } = declaredAt(fullName) as Partial<IType>;
-    if (fields === undefined || found[name] !== undefined) return;
-    found[name] = Object.keys(fields);
-    for (const { type } of Object.values(fields)) add(fullNameOf(type, fullName));
+    const { fields } = findDeclaration(fullName) as Partial<IType>;
+    if (fields === undefined || fieldsByName[name] !== undefined) return;
+    fieldsByName[name] = Object.keys(fields);
+    for (const { type } of Object.values(fields)) add(resolveTypeName(type, fullName));
   };
   types.forEach(add);
-  return found;
+  return fieldsByName;
 }
 
 /** True if the first field of this message is etcd's `ResponseHeader`. @param fullName From {@link rpcSchemaOf}. */
 export function beginsWithHeader(fullName: string): boolean {
-  return Object.values((declaredAt(fullName) as IType).fields).some(
-    ({ id, type }) => id === 1 && fullNameOf(type, fullName) === "etcdserverpb.ResponseHeader",
+  return Object.values((findDeclaration(fullName) as IType).fields).some(
+    ({ id, type }) => id === 1 && resolveTypeName(type, fullName) === "etcdserverpb.ResponseHeader",
   );
 }
 
@@ -71,18 +73,18 @@ export function messageClassOf(fullName: string): MessageClass {
   return fullName.split(".").reduce(inner, packages) as MessageClass;
 }
 
-function declaredAt(fullName: string): AnyNestedObject | undefined {
+function findDeclaration(fullName: string): AnyNestedObject | undefined {
   return fullName
     .split(".")
     .reduce<INamespace | undefined>((outer, name) => outer?.nested?.[name], description);
 }
 
 /** Looks for a type from the innermost scope outwards, as protoc does. Returns `undefined` for a scalar. */
-function fullNameOf(type: string, scope: string): string | undefined {
+function resolveTypeName(type: string, scope: string): string | undefined {
   if (type.startsWith(".")) return type.slice(1);
   const name = scope === "" ? type : `${scope}.${type}`;
-  if (declaredAt(name) !== undefined) return name;
-  return scope === "" ? undefined : fullNameOf(type, scope.slice(0, Math.max(0, scope.lastIndexOf("."))));
+  if (findDeclaration(name) !== undefined) return name;
+  return scope === "" ? undefined : resolveTypeName(type, scope.slice(0, Math.max(0, scope.lastIndexOf("."))));
 }
 
 /** An operation of a service in the proto files. */
@@ -102,7 +104,7 @@ interface HttpRule {
 
 /** Returns all operations in the order of the proto files. It walks the whole description: call it at start only. */
 export function declaredRpcs(): readonly DeclaredRpc[] {
-  return servicesIn(description, []).flatMap(([service, { methods }]) =>
+  return findServices(description, []).flatMap(([service, { methods }]) =>
     Object.entries(methods).map(([method, declared]) => {
       const name = `${service}/${method}`;
       return { name, ...rpcSchemaOf(name), httpPaths: httpPathsOf(declared) };
@@ -110,11 +112,11 @@ export function declaredRpcs(): readonly DeclaredRpc[] {
   );
 }
 
-function servicesIn(namespace: INamespace, path: readonly string[]): (readonly [string, IService])[] {
+function findServices(namespace: INamespace, path: readonly string[]): (readonly [string, IService])[] {
   return Object.entries(namespace.nested ?? {}).flatMap(([name, nested]) => {
     const inner = [...path, name];
     if (isService(nested)) return [[inner.join("."), nested] as const];
-    return "nested" in nested ? servicesIn(nested, inner) : [];
+    return "nested" in nested ? findServices(nested, inner) : [];
   });
 }
 

@@ -1,7 +1,7 @@
 import type { BatchCall } from "../calls/batch";
 import type { NatsSubject, Operation } from "./operation";
 
-const ROWS = {
+const OPERATION_TABLE = {
   "etcdserverpb.KV/Range": { permission: "keys", audit: "read", inBatch: "range" },
   "etcdserverpb.KV/RangeStream": { permission: "keys", audit: "read", subject: "none", large: "stream" },
   "etcdserverpb.KV/Put": { permission: "keys", audit: "write", inBatch: "put", large: "request" },
@@ -198,13 +198,13 @@ const ROWS = {
 } as const satisfies Readonly<Record<string, Operation>>;
 
 /** The name of an operation in gRPC. */
-export type OperationName = keyof typeof ROWS;
+export type OperationName = keyof typeof OPERATION_TABLE;
 
 /**
  * All operations. The routes of gRPC, HTTP/JSON and NATS, the brokers' permissions, the audit log, the limits, the metrics, the command
  * line and docs/reference/api.md follow from this table.
  */
-export const OPERATIONS: Readonly<Record<OperationName, Operation>> = ROWS;
+export const OPERATIONS: Readonly<Record<OperationName, Operation>> = OPERATION_TABLE;
 
 export function operationNames(): OperationName[] {
   return Object.keys(OPERATIONS) as OperationName[];
@@ -228,16 +228,16 @@ export function operationAt(subject: string): OperationName | undefined {
   return operationNames().find((name) => natsSubjectOf(name) === subject);
 }
 
-const batched = new Map<BatchCall["kind"], OperationName>();
+const operationsByBatchKind = new Map<BatchCall["kind"], OperationName>();
 
 /** Returns the operation of a call in a batch over NATS. */
 export function batchOperation(kind: BatchCall["kind"]): OperationName {
-  if (!batched.has(kind))
-    batched.set(
+  if (!operationsByBatchKind.has(kind))
+    operationsByBatchKind.set(
       kind,
       operationNames().find((name) => OPERATIONS[name].inBatch === kind)!,
     );
-  return batched.get(kind)!;
+  return operationsByBatchKind.get(kind)!;
 }
 
 /** Returns the path of an operation's gRPC calls. */

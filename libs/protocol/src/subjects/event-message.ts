@@ -32,6 +32,8 @@ export interface EventMessage {
 }
 
 /**
+ * Converts an event to the message that is published on its key's subject.
+ *
  * @param event An encoded mvccpb.Event.
  * @param prefixes Only keys that begin with one of them have a message. Default: all keys.
  * @returns `undefined` for other keys, and if the key is too long for a subject.

@@ -7,14 +7,18 @@ import type { PublicSubjects } from "./public-subjects";
  */
 export const EVENT_PREFIX = /(?:[^%,]|%[0-9a-fA-F]{2}){0,200}\//;
 
-/** Completes "needs …". */
+/** Describes a valid prefix in error messages. It completes "needs …". */
 export const EVENT_PREFIX_FORM = "a prefix of keys that ends with /, with %2c for a comma and %25 for %";
 
 export function isEventPrefix(text: string): boolean {
   return EVENT_PREFIX.exec(text)?.[0] === text;
 }
 
-/** @param text Matches {@link EVENT_PREFIX}. */
+/**
+ * Decodes the percent escapes of a prefix.
+ *
+ * @param text Matches {@link EVENT_PREFIX}.
+ */
 export function eventPrefixBytes(text: string): Uint8Array {
   return bytesOfBinaryString(
     binaryString(utf8(text)).replaceAll(/%(..)/g, (_, hex: string) => String.fromCharCode(parseInt(hex, 16))),
@@ -34,6 +38,6 @@ export function eventsOfKey(subjects: PublicSubjects, key: Uint8Array): string |
 
 /** Returns the subject that matches the changes of all keys that begin with `prefix`, which ends with a slash, and of no other. */
 export function eventsBelow(subjects: PublicSubjects, prefix: Uint8Array): string | undefined {
-  const folder = eventsOfKey(subjects, prefix.subarray(0, -1));
-  return folder && `${folder}.>`;
+  const parentSubject = eventsOfKey(subjects, prefix.subarray(0, -1));
+  return parentSubject && `${parentSubject}.>`;
 }

@@ -22,19 +22,16 @@ export const SERVICE_NAME = {
   backup: "quorate-backup",
 } as const;
 
-/** A login sends this in place of a token if a token that only tells the members' health will do while there is no leader. */
+/** A login sends this in place of a token to ask for a limited token while there is no leader. That token is valid only for reading the members' health. */
 export const HEALTH_IS_ENOUGH = "health";
 
 /** The default inbox prefix of clients without credentials. */
 export const ANONYMOUS_INBOX = "_INBOX";
 
-/**
- * The broker's user for clients without credentials. Only a broker that keeps them apart lets them use the inbox of this
- * user, so no other broker of the cluster hears what goes there.
- */
+/** The broker's user for clients without credentials. Only a broker that isolates such clients lets them use this user's inbox, so no other broker of the cluster receives what is sent there. */
 export const ANONYMOUS_USER = "anonymous";
 
-/** The end of a broker's `server_name` that says: no client here hears what is meant for another, or all are trusted. */
+/** The suffix of a broker's `server_name` which declares that no client can read another's messages there, or that all clients are trusted. */
 export const PRIVATE_BROKER_SUFFIX = "-private";
 
 /**
@@ -53,7 +50,7 @@ export function parseClusterName(name: string): ClusterName {
 export class PublicSubjects {
   /** Gateways publish the entries of their audit logs here. */
   readonly auditEntry: string;
-  /** Every gateway with an audit log searches it for the requests that come here. */
+  /** The subject for searches of the audit log. Every gateway that has one responds. */
   readonly auditSearch: string;
   readonly #public: string;
 
@@ -63,7 +60,7 @@ export class PublicSubjects {
     this.auditSearch = `${this.#public}.audit.search`;
   }
 
-  /** Applications send the fan-out `source` messages about the streams that it serves. */
+  /** The subject on which applications send control messages to the fan-out `source`, about the streams that it serves. */
   watchStream(source: bigint): string {
     return this.api("watch", `stream.${hexId(source)}`);
   }
@@ -108,14 +105,14 @@ const SLASH = 0x2f;
 function keyTokens(key: Uint8Array): string {
   let tokens = "";
   let partStart = 0;
-  for (let at = 0; at <= key.length; at += 1) {
-    if (at < key.length && key[at] !== SLASH) {
-      tokens += encodedByte(key[at]!);
+  for (let index = 0; index <= key.length; index += 1) {
+    if (index < key.length && key[index] !== SLASH) {
+      tokens += encodedByte(key[index]!);
       continue;
     }
-    if (at === partStart) tokens += "%";
-    if (at < key.length) tokens += ".";
-    partStart = at + 1;
+    if (index === partStart) tokens += "%";
+    if (index < key.length) tokens += ".";
+    partStart = index + 1;
   }
   return tokens;
 }

@@ -1,4 +1,4 @@
-// Who a client is. Gateways and fan-outs must agree on it.
+// Identifies the sender of a request. Gateways and fan-outs must agree on it.
 
 import { ANONYMOUS_USER } from "./public-subjects";
 
@@ -6,12 +6,12 @@ import { ANONYMOUS_USER } from "./public-subjects";
 export const SERVICE_HEADER = "Quorate-Service";
 export const SERVICE_CHARACTERS_MAX = 64;
 
-/** What could disturb a terminal, a page or a metric, or pass for one of our own names, such as `(other)`. */
-const UNSAFE = /[^\p{L}\p{M}\p{N} ._:/@+-]/gu;
+/** Matches characters that could corrupt a terminal, the web UI or a metric, or imitate one of our own names, such as `(other)`. */
+const UNSAFE_CHARACTERS = /[^\p{L}\p{M}\p{N} ._:/@+-]/gu;
 
 /** Returns the name as it is shown, or `undefined` for an empty one. */
 function safeName(name: string): string | undefined {
-  return name.trim().slice(0, SERVICE_CHARACTERS_MAX).replace(UNSAFE, "_").trimEnd() || undefined;
+  return name.trim().slice(0, SERVICE_CHARACTERS_MAX).replace(UNSAFE_CHARACTERS, "_").trimEnd() || undefined;
 }
 
 /** Returns the header for a name. Any text is allowed. */
@@ -20,18 +20,18 @@ export function serviceHeaders(name: string | undefined): Readonly<Record<string
   return safe === undefined ? undefined : { [SERVICE_HEADER]: encodeURIComponent(safe) };
 }
 
-/** Most requests have the same header as the one before. */
-let last: { readonly header: string; readonly name: string | undefined } | undefined;
+/** Caches the last parsed header, because most requests have the same one as the request before. */
+let lastParsed: { readonly header: string; readonly name: string | undefined } | undefined;
 
 /** Returns the name in a value of {@link SERVICE_HEADER}. */
 export function serviceOf(header: string | undefined): string | undefined {
   if (header === undefined) return undefined;
-  if (header !== last?.header) {
+  if (header !== lastParsed?.header) {
     const name = safeName(percentDecoded(header));
     // Copied, because a part of a string keeps the whole header in memory.
-    last = { header, name: name && Array.from(name).join("") };
+    lastParsed = { header, name: name && Array.from(name).join("") };
   }
-  return last.name;
+  return lastParsed.name;
 }
 
 function percentDecoded(text: string): string {
@@ -42,7 +42,7 @@ function percentDecoded(text: string): string {
   }
 }
 
-/** Who takes turns with others: the client, and inside it each service or connection. */
+/** Identifies a flow of a fair queue, on two levels: the client, and within it the service or connection. */
 export type Share = readonly [client: string, part: string];
 
 /** What is known about the sender of a request. */
@@ -55,39 +55,33 @@ export interface Sender {
   readonly service?: string | undefined;
 }
 
-const USER = "user ";
-/** The inbox of a NATS client that has a user at the broker, see {@link inboxOf}. Other inboxes end with a random name. */
+const USER_PREFIX = "user ";
+/** Matches the inbox of a NATS client that has a user at the broker, see {@link callerFromReplySubject}. Other inboxes end with a random name. */
 const USERS_INBOX = /^quorate\.[^.]+\.inbox\.[^.]+$/;
 
-/**
- * A client is its user, else the name in its certificate, else its host, so that opening connections gains nothing. Anybody can claim
- * the name of a service, so a name counts only as much as a connection.
- */
+/** Returns a sender's flow in the fair queues. A client is identified by its user, else by the name in its certificate, else by its host, so that opening more connections gains nothing. Anybody can claim the name of a service, so a name counts only as much as a connection. */
 export function shareOfSender({ caller, certifiedName, address = "", service }: Sender): Share {
   const user = caller?.user || certifiedName;
-  if (user !== undefined) return [USER + user, address];
+  if (user !== undefined) return [USER_PREFIX + user, address];
   return [hostOf(address), service === undefined ? address : `service ${service}`];
 }
 
-/** True if the client of this share has proved who it is. */
+/** Returns whether the client part of a flow key is an authenticated user. */
 export function isUser(client: string): boolean {
-  return client.startsWith(USER);
+  return client.startsWith(USER_PREFIX);
 }
 
-/** The broker tells no host. So a NATS client has its user at the broker instead, and all others count as one. */
+/** Returns the host of a sender's address. The broker reports no host, so a NATS client is identified by its user at the broker instead, and those without one all count as one host. */
 export function hostOf(address: string): string {
   const portAt = address.lastIndexOf(":");
   if (portAt >= 0) return address.slice(0, portAt);
   return address.includes(".") && !USERS_INBOX.test(address) ? "nats" : address;
 }
 
-/** Enough to tell connections apart. The names that NATS clients make have 22 characters. */
+/** How many characters of an inbox's random name are shown, which is enough to distinguish connections. The names that NATS clients generate have 22. */
 const NAME_CHARACTERS = 8;
 
-/**
- * Names the caller by what the reply subjects of its connection share: the broker's user, or without one the end of the inbox's name.
- * Whoever knows that whole name can hear the responses, so logs and reports must not show it.
- */
+/** Identifies a NATS caller by the part that all reply subjects of its connection share: the broker's user, or else the end of the inbox's name. Anyone who knows that whole name can read the responses, so logs and reports must not show it. */
 export function inboxOf(reply: string): string {
   const [root = "", second = "", group, user, name = ""] = reply.split(".", 5);
   if (root !== "quorate" || group !== "inbox" || name === "")

@@ -1,6 +1,6 @@
 import { counterOf, type WireInt64 } from "../encoding/int64";
 
-/** Tells under which users and roles the events of a message were written at the latest. */
+/** The newest version of the users and roles under which any event of a message was written. */
 export interface AuthStamp {
   /** See `authVersionOf`. */
   readonly authVersion: number;

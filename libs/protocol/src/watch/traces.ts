@@ -6,7 +6,7 @@ import { saturatingNumber, type WireInt64 } from "../encoding/int64";
 import { BYTES, decodeMessage, quorate, tag, VARINT } from "../encoding/messages";
 
 export interface CommandTrace {
-  /** The place of the command in its batch. */
+  /** The index of the command in its batch. */
   readonly position: number;
   readonly traceparent: string;
 }
@@ -40,13 +40,13 @@ export function commandTracesOf(
 
 /** Encodes each trace as a RevisionTrace. */
 export function encodeRevisionTraces(traces: RevisionTraces | undefined): readonly Uint8Array[] {
-  if (traces === undefined) return NONE;
+  if (traces === undefined) return NO_TRACES;
   return Array.from(traces, ([revision, traceparent]) =>
     quorate.api.v1.RevisionTrace.encode({ revision, traceparent }).finish(),
   );
 }
 
-const NONE: readonly Uint8Array[] = [];
+const NO_TRACES: readonly Uint8Array[] = [];
 
 export function revisionTracesOf(
   traces: readonly quorate.api.v1.RevisionTrace.$Properties[],
@@ -59,11 +59,11 @@ export function revisionTracesOf(
 /** Reads only `kv.mod_revision` of an encoded mvccpb.Event. */
 export function revisionOfEvent(event: Uint8Array): number {
   const reader = Reader.create(event);
-  const seek = (wanted: number): boolean => {
+  const seek = (wantedTag: number): boolean => {
     while (reader.pos < reader.len) {
-      const found = reader.uint32();
-      if (found === wanted) return true;
-      reader.skipType(found & 7);
+      const fieldTag = reader.uint32();
+      if (fieldTag === wantedTag) return true;
+      reader.skipType(fieldTag & 7);
     }
     return false;
   };

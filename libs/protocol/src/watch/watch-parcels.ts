@@ -5,21 +5,21 @@ import { encodeWatchControl, encodeWatchDelivery, type WatchDeliveryMessage } fr
 export const WATCH_CONTROLS = new ParcelKind(encodeWatchControl);
 export const WATCH_DELIVERIES = new ParcelKind(encodeWatchDelivery);
 
-/** How much foreign memory a parcel may keep alive. A small encoded delivery keeps as much of Node's buffer pool. */
-const OTHER_BYTES_MAX = 64 * 1024;
+/** The most unrelated memory that an unencoded delivery may keep alive. A small encoded one retains as much of Node's buffer pool. */
+const RETAINED_BYTES_MAX = 64 * 1024;
 
 /**
  * Packs a delivery. Its events are views into batches of the feed or of the history, and would keep those in memory until the client reads.
  * So a delivery with a few events of large batches is encoded, which copies them.
  */
 export function packDelivery(message: WatchDeliveryMessage): Payload {
-  return message.kind === "delivery" && otherBytesOf(message.delivery.items) > OTHER_BYTES_MAX
+  return message.kind === "delivery" && extraRetainedBytes(message.delivery.items) > RETAINED_BYTES_MAX
     ? encodeWatchDelivery(message)
     : WATCH_DELIVERIES.pack(message);
 }
 
-/** Returns how much of the events' memory holds something else, at most. */
-function otherBytesOf(items: readonly WatchItem[]): number {
+/** Returns an upper bound of the bytes that the events' buffers hold besides the events. */
+function extraRetainedBytes(items: readonly WatchItem[]): number {
   let bytes = 0;
   let last: ArrayBufferLike | undefined;
   let end = 0;

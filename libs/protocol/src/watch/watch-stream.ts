@@ -33,7 +33,7 @@ export interface WatchOpen {
   readonly commands: readonly WatchCommand[];
   /** True if the subscriber accepts a large revision in parts. Client libraries of the first release don't. */
   readonly parts: boolean;
-  /** Set by a gateway: the client that the stream is for, and its connection. */
+  /** The flow of the fan-out's fair queue that the stream belongs to: the client, and its connection. Set by a gateway. */
   readonly share?: readonly [client: string, connection: string] | undefined;
 }
 
@@ -51,9 +51,9 @@ export interface WatchOrigin extends AuthStamp {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly term: number;
-  /** Tells apart clusters with the same id. */
+  /** The nonce of the cluster's lineage. It distinguishes clusters with the same id. */
   readonly lineageMark?: number | undefined;
-  /** The fan-out has reached no leader for some seconds, so the cluster may have newer events. */
+  /** True if the fan-out has reached no leader for some seconds, so that the cluster may have newer events. */
   readonly isCutOff?: boolean | undefined;
 }
 
@@ -89,7 +89,7 @@ export function decodeWatchOpen(bytes: Uint8Array): WatchOpen {
     stream: unsignedId(message.stream) as StreamId,
     deliver: message.deliver,
     windowBytes: message.windowBytes,
-    commands: message.commands.map(commandOf),
+    commands: message.commands.map(commandFromWire),
     parts: message.parts,
     ...(message.client !== "" && { share: [message.client, message.connection] as const }),
   };
@@ -122,12 +122,12 @@ export function decodeWatchControl(bytes: Uint8Array): WatchControl {
     stream: unsignedId(message.stream) as StreamId,
     ack: counterOf(message.ack, "ack"),
     firstCommand: counterOf(message.firstCommand, "first_command"),
-    commands: message.commands.map(commandOf),
+    commands: message.commands.map(commandFromWire),
     close: message.close,
   };
 }
 
-/** Copies each event once. */
+/** Encodes a delivery with a hand-written writer, which copies each event only once. */
 export function encodeWatchDelivery(message: WatchDeliveryMessage): Uint8Array {
   if (message.kind === "unknown") {
     const { source, stream } = message;
@@ -214,7 +214,7 @@ export function decodeWatchDelivery(bytes: Uint8Array): WatchDeliveryMessage {
       stream,
       sequence: counterOf(message.sequence, "sequence"),
       commands: counterOf(message.commands, "commands"),
-      items: message.items.map(itemOf),
+      items: message.items.map(itemFromWire),
       revision: revisionOf(message.revision),
       behind: message.behind as WatcherNumber[],
     },
@@ -251,12 +251,12 @@ function wireCommand(command: WatchCommand): quorate.api.v1.WatchCommand.$Proper
   }
 }
 
-function commandOf(message: quorate.api.v1.WatchCommand.$Properties): WatchCommand {
+function commandFromWire(message: quorate.api.v1.WatchCommand.$Properties): WatchCommand {
   const { create, cancel, progress } = message;
   if (create) {
     return {
       kind: "create",
-      watcher: watcherOf(create.watcher),
+      watcher: toWatcherNumber(create.watcher),
       spec: {
         // The keys are copied, because a view would keep the whole message alive for as long as the watcher.
         range: {
@@ -269,11 +269,11 @@ function commandOf(message: quorate.api.v1.WatchCommand.$Properties): WatchComma
         ...(create.mergeWithNext === true && { mergeWithNext: true }),
       },
       next: revisionOf(create.next),
-      ...subOf(create),
+      ...optionalNextSub(create),
       seen: revisionOf(create.seen),
     };
   }
-  if (cancel) return { kind: "cancel", watcher: watcherOf(cancel.watcher) };
+  if (cancel) return { kind: "cancel", watcher: toWatcherNumber(cancel.watcher) };
   if (progress) return { kind: "progress", watchers: (progress.watchers ?? []) as WatcherNumber[] };
   throw new DecodeError("WatchCommand", "its kind is not known");
 }
@@ -293,15 +293,15 @@ function wireItem(item: Exclude<WatchItem, EventsItem>): quorate.api.v1.WatchIte
   }
 }
 
-function itemOf(message: quorate.api.v1.WatchItem.$Properties): WatchItem {
+function itemFromWire(message: quorate.api.v1.WatchItem.$Properties): WatchItem {
   const { created, events, compacted, progress } = message;
   if (created) {
-    const watcher = watcherOf(created.watcher);
+    const watcher = toWatcherNumber(created.watcher);
     return {
       kind: "created",
       watcher,
       next: revisionOf(created.next),
-      ...subOf(created),
+      ...optionalNextSub(created),
       revision: revisionOf(created.revision),
     };
   }
@@ -311,13 +311,13 @@ function itemOf(message: quorate.api.v1.WatchItem.$Properties): WatchItem {
       watchers: (events.watchers ?? []) as WatcherNumber[],
       revision: revisionOf(events.revision),
       next: revisionOf(events.next),
-      ...subOf(events),
+      ...optionalNextSub(events),
       events: events.events ?? [],
     };
   }
   if (compacted) {
     const compactRevision = saturatingNumber(compacted.compactRevision ?? 0) as Revision;
-    return { kind: "compacted", watcher: watcherOf(compacted.watcher), compactRevision };
+    return { kind: "compacted", watcher: toWatcherNumber(compacted.watcher), compactRevision };
   }
   if (progress) {
     const watchers = (progress.watchers ?? []) as WatcherNumber[];
@@ -326,10 +326,10 @@ function itemOf(message: quorate.api.v1.WatchItem.$Properties): WatchItem {
   throw new DecodeError("WatchItem", "its kind is not known");
 }
 
-function subOf({ nextSub }: { readonly nextSub?: number | null | undefined }): { readonly nextSub?: number } {
+function optionalNextSub({ nextSub }: { readonly nextSub?: number | null | undefined }): { readonly nextSub?: number } {
   return nextSub ? { nextSub } : {};
 }
 
-function watcherOf(value: number | null | undefined): WatcherNumber {
+function toWatcherNumber(value: number | null | undefined): WatcherNumber {
   return (value ?? 0) as WatcherNumber;
 }

@@ -11,11 +11,11 @@ export function isWithoutValue({ text }: StoredKey): boolean {
 }
 
 /** True if the newest job with a chosen id has no name, given the id's keys in `ids` and `names`. */
-export function isOfUnnamedJob(remembered: StoredKey | undefined, name: StoredKey | undefined): boolean {
+export function isOfUnnamedJob(idKey: StoredKey | undefined, name: StoredKey | undefined): boolean {
   return (
-    remembered !== undefined &&
-    isWithoutValue(remembered) &&
-    remembered.createRevision > (name?.modRevision ?? 0)
+    idKey !== undefined &&
+    isWithoutValue(idKey) &&
+    idKey.createRevision > (name?.modRevision ?? 0)
   );
 }
 

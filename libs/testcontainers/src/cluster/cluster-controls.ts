@@ -7,16 +7,16 @@ import type { ServiceKind, TestServices } from "./test-cluster";
 import { until } from "./until";
 
 /** Longest wait for a leader, or for members that serve again. */
-const SERVING_MS = 60_000;
-/** Time limit of the first calls, which are repeated. */
-const ATTEMPT_MS = 1000;
-/** Never exists. Deleting it needs a majority, but creates no revision. */
+const SERVING_TIMEOUT_MS = 60_000;
+/** The timeout of each attempt of the write that tests readiness. */
+const PROBE_TIMEOUT_MS = 1000;
+/** A key that never exists. Deleting it needs a quorum, but creates no revision. */
 const ABSENT_KEY = "quorate/testcontainers/ready";
 
 type MemberState = "running" | "killed" | "paused" | "partitioned";
 
-/** How the state of a member is told in messages, and what ends it. */
-const REMEDIES = {
+/** For each state of a member, the text of an error message, with the call that ends the state. */
+const STATE_MESSAGES = {
   running: "runs without a failure",
   killed: "is killed: call startMember first",
   paused: "is paused: call unpause first",
@@ -26,11 +26,11 @@ const REMEDIES = {
 export interface ClusterFields {
   readonly members: readonly ControlledMember[];
   readonly cluster: string;
-  /** Ends the members and deletes their data. The client is closed already. */
+  /** Stops the members and deletes their data. The client is closed already. */
   readonly end: () => Promise<void>;
 }
 
-/** A cluster for tests, whatever its members run in. */
+/** Controls a test cluster and injects faults, whether its members are containers or local processes. */
 export class ClusterControls implements TestServices {
   readonly #states: Map<string, MemberState>;
   #stopped: Promise<void> | undefined;
@@ -97,25 +97,25 @@ export class ClusterControls implements TestServices {
   }
 
   async startMember(name: string): Promise<void> {
-    await this.#end("killed", name);
+    await this.#healAndWait("killed", name);
   }
 
   pause(name?: string): Promise<string> {
-    return this.#begin("paused", name, (member) => member.pause());
+    return this.#injectFault("paused", name, (member) => member.pause());
   }
 
   unpause(name?: string): Promise<void> {
-    return this.#end("paused", name);
+    return this.#healAndWait("paused", name);
   }
 
   async partition(name?: string): Promise<string> {
     if (this.fields.members.length === 1)
       throw new TestClusterError("usage", "A single member can't be cut off from others: start three.");
-    return this.#begin("partitioned", name, (member) => member.cutOff());
+    return this.#injectFault("partitioned", name, (member) => member.cutOff());
   }
 
   reconnect(name?: string): Promise<void> {
-    return this.#end("partitioned", name);
+    return this.#healAndWait("partitioned", name);
   }
 
   async stopService(kind: ServiceKind, member?: string): Promise<void> {
@@ -128,17 +128,17 @@ export class ClusterControls implements TestServices {
   }
 
   async heal(): Promise<void> {
-    for (const state of ["paused", "partitioned", "killed"] as const) await this.#release(state);
+    for (const state of ["paused", "partitioned", "killed"] as const) await this.#removeFault(state);
     for (const { services } of this.fields.members) await services?.startService();
     await this.#untilServing(this.fields.members);
   }
 
-  /** The client may still be about to leave a member that has failed, so this is tried again. */
+  /** Deletes all keys and leases. It retries, because the client may still be connected to a member that has failed. */
   async reset(): Promise<void> {
-    await until("all keys and leases to be deleted", SERVING_MS, async () => {
+    await until("all keys and leases to be deleted", SERVING_TIMEOUT_MS, async () => {
       await this.client.deleteRange(everyKey());
       const leader = await this.#leader();
-      const gateways = this.#withWorking("kv-gateway");
+      const gateways = this.#membersWithHealthy("kv-gateway");
       const { clientEndpoint } = gateways.includes(leader) ? leader : gateways[0]!;
       if (!gateways.includes(leader)) await namesOf(clientEndpoint); // so that a follower knows all leases too
       const leases = await leasesOf(clientEndpoint);
@@ -158,36 +158,36 @@ export class ClusterControls implements TestServices {
 
   async #stop(): Promise<void> {
     await this.client.close();
-    await this.#release("paused"); // Docker stops no paused container
+    await this.#removeFault("paused"); // Docker stops no paused container
     for (const { services } of this.fields.members)
-      if (services !== undefined) await this.#release("partitioned", services.name);
+      if (services !== undefined) await this.#removeFault("partitioned", services.name);
     await this.fields.end();
   }
 
-  async #begin(
+  async #injectFault(
     state: MemberState,
     name: string | undefined,
-    act: (member: ControlledMember) => Promise<void>,
+    inject: (member: ControlledMember) => Promise<void>,
   ): Promise<string> {
     const member = name === undefined ? await this.#leader() : this.#member(name);
     const current = this.#states.get(member.name)!;
     if (current !== "running") throw wrongState(member.name, current);
-    await act(member);
+    await inject(member);
     this.#states.set(member.name, state);
     return member.name;
   }
 
   /** Ends a failure of one member, or of all that have it, and waits until they serve. */
-  async #end(state: Exclude<MemberState, "running">, name?: string): Promise<void> {
+  async #healAndWait(state: Exclude<MemberState, "running">, name?: string): Promise<void> {
     if (name !== undefined) {
       this.#member(name);
       const current = this.#states.get(name)!;
       if (current !== state) throw wrongState(name, current);
     }
-    await this.#untilServing(await this.#release(state, name));
+    await this.#untilServing(await this.#removeFault(state, name));
   }
 
-  async #release(state: Exclude<MemberState, "running">, name?: string): Promise<ControlledMember[]> {
+  async #removeFault(state: Exclude<MemberState, "running">, name?: string): Promise<ControlledMember[]> {
     const affected = this.fields.members.filter(
       (member) => this.#states.get(member.name) === state && (name ?? member.name) === member.name,
     );
@@ -202,24 +202,24 @@ export class ClusterControls implements TestServices {
     return affected;
   }
 
-  /** Waits for members, and for the client. Returns at once if too few members run to serve anybody. */
+  /** Waits until these members serve and the client can write. Returns at once if too few members run for a quorum. */
   async #untilServing(members: readonly ControlledMember[]): Promise<void> {
-    if (!isMajority(this.#withWorking("raft-node").length, this.fields.members.length)) return;
-    const excluded = this.#withWorking("watch-fanout").length === 0 ? "watch" : undefined;
+    if (!isMajority(this.#membersWithHealthy("raft-node").length, this.fields.members.length)) return;
+    const excluded = this.#membersWithHealthy("watch-fanout").length === 0 ? "watch" : undefined;
     for (const { name, clientEndpoint, services } of members) {
       if (this.#states.get(name) !== "running") continue;
       for (const { kind, url } of services?.connected ?? [{ kind: "member", url: clientEndpoint }])
         await until(
           `the ${kind} of ${name} to serve`,
-          SERVING_MS,
+          SERVING_TIMEOUT_MS,
           async () => (await isReady(url, excluded)) || undefined,
         );
     }
-    if (this.#withWorking("kv-gateway").length > 0) await untilWritable(this.client);
+    if (this.#membersWithHealthy("kv-gateway").length > 0) await untilWritable(this.client);
   }
 
   /** Returns the members whose service of this kind has no failure. */
-  #withWorking(kind: ServiceKind): ControlledMember[] {
+  #membersWithHealthy(kind: ServiceKind): ControlledMember[] {
     return this.fields.members.filter(
       ({ name, services }) =>
         this.#states.get(name) === "running" &&
@@ -242,10 +242,10 @@ export class ClusterControls implements TestServices {
     return groups;
   }
 
-  /** Asks only members without a failure: one that is cut off may still believe in its leadership. */
+  /** Waits for a leader. It asks only healthy members, because a partitioned one may still believe that it leads. */
   #leader(): Promise<ControlledMember> {
-    return until("a leader", SERVING_MS, async () => {
-      const running = this.#withWorking("kv-gateway");
+    return until("a leader", SERVING_TIMEOUT_MS, async () => {
+      const running = this.#membersWithHealthy("kv-gateway");
       const answers = await Promise.all(
         running.map(async (member) => {
           const status = await statusOf(member.clientEndpoint).catch(() => undefined);
@@ -257,7 +257,7 @@ export class ClusterControls implements TestServices {
         return answers.flat().find(({ memberId }) => memberId === newest?.leaderId)?.member;
       // The leader's own gateway may be stopped.
       const leader = (await namesOf(newest.member.clientEndpoint)).get(newest.leaderId);
-      return this.#withWorking("raft-node").find(({ name }) => name === leader);
+      return this.#membersWithHealthy("raft-node").find(({ name }) => name === leader);
     });
   }
 
@@ -278,9 +278,9 @@ export class ClusterControls implements TestServices {
 }
 
 async function untilWritable(client: QuorateClient): Promise<void> {
-  await until("a write", SERVING_MS, () => client.delete(ABSENT_KEY, { timeoutMs: ATTEMPT_MS }));
+  await until("a write", SERVING_TIMEOUT_MS, () => client.delete(ABSENT_KEY, { timeoutMs: PROBE_TIMEOUT_MS }));
 }
 
 function wrongState(name: string, state: MemberState): TestClusterError {
-  return new TestClusterError("usage", `${name} ${REMEDIES[state]}.`);
+  return new TestClusterError("usage", `${name} ${STATE_MESSAGES[state]}.`);
 }

@@ -1,6 +1,6 @@
 import type { ServiceKind } from "./test-cluster";
 
-/** A member that failures can happen to. The caller keeps track of its state. */
+/** A member into which a test can inject faults. The caller keeps track of its state. */
 export interface ControlledMember {
   readonly name: string;
   /** `http://HOST:PORT` for etcd clients. */
@@ -8,12 +8,12 @@ export interface ControlledMember {
   readonly natsUrl: string;
   /** Set if the member consists of separate services. */
   readonly services?: ProcessGroup | undefined;
-  /** Ends the member at once, also if it is paused or cut off. */
+  /** Kills the member, even if it is paused or partitioned. */
   kill(): Promise<void>;
   start(): Promise<void>;
   pause(): Promise<void>;
   unpause(): Promise<void>;
-  /** Silences the member's broker, over which it reaches the others. */
+  /** Partitions the member, by pausing the broker over which it reaches the others. */
   cutOff(): Promise<void>;
   reconnect(): Promise<void>;
 }
@@ -29,7 +29,7 @@ export interface ControlledProcess extends Pick<ControlledMember, "kill" | "star
   stop(): Promise<void>;
 }
 
-/** A member that consists of a broker and other processes. A failure of the member leaves those alone that were stopped one by one. */
+/** A member that consists of a broker and other processes. A fault of the whole member skips the services that were stopped individually. */
 export class ProcessGroup implements ControlledMember {
   readonly clientEndpoint: string;
   readonly natsUrl: string;
@@ -47,7 +47,7 @@ export class ProcessGroup implements ControlledMember {
     return this.find("member") === undefined ? this : undefined;
   }
 
-  /** The services that run and have their broker. */
+  /** The running services, or none if their broker is stopped. */
   get connected(): readonly ControlledProcess[] {
     return this.#broker === undefined ? [] : this.#running.filter(({ kind }) => kind !== "broker");
   }
@@ -63,7 +63,7 @@ export class ProcessGroup implements ControlledMember {
     }
   }
 
-  /** Without a kind, it starts all that are stopped. */
+  /** Starts the stopped service of this kind, or all stopped services without a kind. */
   async startService(kind?: ServiceKind): Promise<void> {
     for (const process of [...this.#stopped].filter((each) => each.kind === (kind ?? each.kind))) {
       await process.start();

@@ -1,8 +1,8 @@
-const ANSWER_MS = 1000;
+const REQUEST_TIMEOUT_MS = 1000;
 
 export interface MemberStatus {
   readonly memberId: string;
-  /** "0" if the member knows none. */
+  /** The leader's id, or "0" if the member knows none. */
   readonly leaderId: string;
   readonly term: number;
 }
@@ -10,13 +10,13 @@ export interface MemberStatus {
 /** Returns whether a member serves and has caught up with the leader. @param excluded A check that may fail. */
 export async function isReady(endpoint: string, excluded?: string): Promise<boolean> {
   const query = excluded === undefined ? "" : `?exclude=${excluded}`;
-  const answer = await fetch(`${endpoint}/readyz${query}`, { signal: AbortSignal.timeout(ANSWER_MS) });
+  const answer = await fetch(`${endpoint}/readyz${query}`, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });
   await answer.text(); // frees the connection
   return answer.ok;
 }
 
 export async function statusOf(endpoint: string): Promise<MemberStatus> {
-  const { header, leader, raftTerm } = (await ask(endpoint, "maintenance/status")) as {
+  const { header, leader, raftTerm } = (await postJson(endpoint, "maintenance/status")) as {
     readonly header: { readonly member_id: string };
     readonly leader?: string;
     readonly raftTerm?: string;
@@ -26,23 +26,23 @@ export async function statusOf(endpoint: string): Promise<MemberStatus> {
 
 /** Returns the leases that a member knows. Only the leader knows all that have been acknowledged. */
 export async function leasesOf(endpoint: string): Promise<bigint[]> {
-  const { leases = [] } = (await ask(endpoint, "lease/leases")) as { leases?: { readonly ID: string }[] };
+  const { leases = [] } = (await postJson(endpoint, "lease/leases")) as { leases?: { readonly ID: string }[] };
   return leases.map(({ ID }) => BigInt(ID));
 }
 
-/** Returns the names of the members by their ids. The member that answers first applies all that was acknowledged. */
+/** Returns the names of the members by their ids. The read is linearizable, so the member first applies everything that was acknowledged. */
 export async function namesOf(endpoint: string): Promise<ReadonlyMap<string, string>> {
-  const { members } = (await ask(endpoint, "cluster/member/list", { linearizable: true })) as {
+  const { members } = (await postJson(endpoint, "cluster/member/list", { linearizable: true })) as {
     readonly members: readonly { readonly ID: string; readonly name: string }[];
   };
   return new Map(members.map(({ ID, name }) => [ID, name]));
 }
 
-async function ask(endpoint: string, operation: string, request: object = {}): Promise<unknown> {
+async function postJson(endpoint: string, operation: string, request: object = {}): Promise<unknown> {
   const answer = await fetch(`${endpoint}/v3/${operation}`, {
     method: "POST",
     body: JSON.stringify(request),
-    signal: AbortSignal.timeout(ANSWER_MS),
+    signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
   });
   const text = await answer.text();
   if (!answer.ok) throw new Error(`${endpoint} answers ${answer.status}: ${text}`);

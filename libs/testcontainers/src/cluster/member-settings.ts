@@ -15,13 +15,13 @@ export interface MemberSettings {
   readonly advertisedClientUrl: string;
 }
 
-/** A new leader takes over after 0.5 to 1 s. Less would cause elections on busy machines. */
-const ELECTION_MS = 500;
-/** The only member of a cluster need not wait for others. */
-const LONE_ELECTION_MS = 100;
+/** The election timeout. A new leader takes over after 0.5 to 1 s. Less would cause elections on busy machines. */
+const ELECTION_TIMEOUT_MS = 500;
+/** The election timeout of a single-member cluster, which need not wait for others. */
+const SINGLE_MEMBER_ELECTION_TIMEOUT_MS = 100;
 const HEARTBEATS_PER_ELECTION = 5;
 const NO_BACKGROUND_WORK = { "ballast-bytes": 0, "corrupt-check-time": 0, "scrub-interval": 0 };
-/** A test may start a service while its broker is stopped. */
+/** How long a service waits for its broker. A test may start a service while its broker is stopped. */
 const BROKER_WAIT_MS = 3_600_000;
 
 /** Returns the arguments of `quorate` for a member that starts fast and does no work in the background. */
@@ -56,29 +56,29 @@ export function servicesOf(member: string, { backupAgent }: SeparateServicesOpti
 export function serviceArguments(kind: QuorateService, settings: MemberSettings): string[] {
   const { name, cluster, listenClientUrl } = settings;
   const common = { name, cluster, "nats-url": settings.natsUrl, "broker-wait-ms": BROKER_WAIT_MS };
-  const pages = { "listen-metrics-urls": listenClientUrl };
-  const ofMember = {
+  const metricsFlags = { "listen-metrics-urls": listenClientUrl };
+  const memberFlags = {
     "election-timeout": electionMsOf(settings),
     "advertise-client-urls": settings.advertisedClientUrl,
   };
   const founders = [...settings.peerUrls.keys()].join();
-  const own = {
+  const flagsByKind = {
     "raft-node": {
-      ...pages,
-      ...ofMember,
+      ...metricsFlags,
+      ...memberFlags,
       ...NO_BACKGROUND_WORK,
       "data-dir": settings.dataDir,
       "initial-cluster": founders,
     },
-    "kv-gateway": { ...ofMember, "listen-client-urls": listenClientUrl, "home-member": name },
-    "watch-fanout": pages,
-    "backup-agent": pages,
+    "kv-gateway": { ...memberFlags, "listen-client-urls": listenClientUrl, "home-member": name },
+    "watch-fanout": metricsFlags,
+    "backup-agent": metricsFlags,
   };
-  return commandLine(kind, { ...common, ...own[kind] });
+  return commandLine(kind, { ...common, ...flagsByKind[kind] });
 }
 
 function electionMsOf({ peerUrls }: MemberSettings): number {
-  return peerUrls.size === 1 ? LONE_ELECTION_MS : ELECTION_MS;
+  return peerUrls.size === 1 ? SINGLE_MEMBER_ELECTION_TIMEOUT_MS : ELECTION_TIMEOUT_MS;
 }
 
 function commandLine(command: string, flags: Readonly<Record<string, string | number>>): string[] {
@@ -104,7 +104,7 @@ export function memberNames(count: number): string[] {
   return Array.from({ length: count }, (_, at) => `n${at + 1}`);
 }
 
-/** More members than this don't make a cluster safer, and a test machine slow. */
+/** The most members of a test cluster. More don't make a cluster safer, and slow a test machine down. */
 const MEMBERS_MAX = 7;
 
 /** @throws {TestClusterError} A cluster can't have this many members. */

@@ -4,7 +4,7 @@ import type { QuorateClient } from "@quorate/client";
  * A cluster for tests, in containers or as processes of this machine. Its members are named n1, n2 and so on, and each has a broker of
  * its own.
  *
- * A call that causes a failure returns once the failure is there, and doesn't wait until the others have a new leader. A call that
+ * A call that causes a failure returns once the failure is in effect, and doesn't wait until the others have a new leader. A call that
  * ends failures returns once these members serve again, or at once if too few members run to serve anybody.
  */
 export interface TestCluster extends AsyncDisposable {
@@ -42,8 +42,8 @@ export interface TestCluster extends AsyncDisposable {
   unpause(name?: string): Promise<void>;
 
   /**
-   * Cuts a member off from all others, by default the leader. etcd clients still reach it, and learn that it can't serve them. NATS
-   * clients of its broker hear nothing until they connect to another one. @returns Its name.
+   * Partitions a member from all others, by default the leader. etcd clients still reach it, and learn that it can't serve them. NATS
+   * clients of its broker receive nothing until they connect to another one. @returns Its name.
    */
   partition(name?: string): Promise<string>;
 
@@ -61,7 +61,7 @@ export interface TestCluster extends AsyncDisposable {
    */
   reset(): Promise<void>;
 
-  /** Ends the cluster and deletes its data. */
+  /** Stops the cluster and deletes its data. */
   stop(): Promise<unknown>;
 }
 

@@ -30,14 +30,14 @@ import { StartedQuorateContainer } from "./started-quorate-container";
 const { version } = JSON.parse(readFileSync(join(__dirname, "../../package.json"), "utf8")) as {
   readonly version: string;
 };
-const IMAGE = `quorate:${version}`;
+const DEFAULT_IMAGE = `quorate:${version}`;
 const CLIENT_PORT = 2379;
 const PEER_PORT = 2380;
 const NATS_PORT = 4222;
 const BROKER_CONFIG = "/tmp/nats-server.conf";
-/** The container ends with the member. */
-const SCRIPT = `nats-server -c ${BROKER_CONFIG} & exec quorate "$@"`;
-const CLUSTER = "test";
+/** Starts the broker in the background, and then the member. The container exits with the member. */
+const START_SCRIPT = `nats-server -c ${BROKER_CONFIG} & exec quorate "$@"`;
+const DEFAULT_CLUSTER_NAME = "test";
 
 /** What a container needs to know of the others before it starts. */
 interface ContainerPlan {
@@ -47,7 +47,7 @@ interface ContainerPlan {
   /** Host names of all brokers in their network, by the names of their members. */
   readonly hosts: ReadonlyMap<string, string>;
   readonly network: string | undefined;
-  /** Ports of this machine: two for the member, and that of this container's health pages. */
+  /** The host's ports: two for the member, and one for this container's health endpoints. */
   readonly ports: { readonly clients: number; readonly nats: number; readonly pages: number };
 }
 
@@ -59,14 +59,14 @@ interface ContainerPlan {
  */
 export class QuorateContainer extends GenericContainer {
   private memberCount = 1;
-  private clusterName = CLUSTER;
+  private clusterName = DEFAULT_CLUSTER_NAME;
   private services: SeparateServicesOptions | undefined;
 
   /** @param image The image of Quorate. By default the one of this package's version, as `docker load` names it. */
-  constructor(image: string = IMAGE) {
+  constructor(image: string = DEFAULT_IMAGE) {
     super(image);
     this.withExposedPorts(CLIENT_PORT, NATS_PORT);
-    // It would start a program every few seconds, which nobody here asks for.
+    // Disable the image's health check. It would start a program every few seconds, and nothing here uses its result.
     this.createOpts.Healthcheck = { Test: ["NONE"] };
     this.withWaitStrategy(Wait.forHttp("/readyz", CLIENT_PORT, { abortOnContainerExit: true }));
   }
@@ -128,8 +128,8 @@ export class QuorateContainer extends GenericContainer {
     try {
       const failure = starts.find((start) => start.status === "rejected");
       if (failure !== undefined) throw failure.reason;
-      const placed = plans.map(({ kind, name }, at) => ({ kind, name, container: started[at]! }));
-      const members = names.map((name) => memberIn(placed.filter((each) => each.name === name)));
+      const plannedContainers = plans.map(({ kind, name }, index) => ({ kind, name, container: started[index]! }));
+      const members = names.map((name) => toControlledMember(plannedContainers.filter((each) => each.name === name)));
       const controls = await ClusterControls.connect({
         members,
         cluster: this.clusterName,
@@ -145,7 +145,7 @@ export class QuorateContainer extends GenericContainer {
     }
   }
 
-  /** The first container of each member is the one for etcd clients. */
+  /** Plans the containers and reserves their ports. The first container of each member is the one for etcd clients. */
   private async planContainers(
     hosts: ContainerPlan["hosts"],
     network: string | undefined,
@@ -217,32 +217,36 @@ export class QuorateContainer extends GenericContainer {
         .withWaitStrategy(Wait.forLogMessage("Server is ready"))
         .start();
     const flags = [...memberArguments(settings), ...(this.createOpts.Cmd ?? [])];
-    return copy.withCommand(["/bin/sh", "-c", SCRIPT, "quorate", ...flags]).start();
+    return copy.withCommand(["/bin/sh", "-c", START_SCRIPT, "quorate", ...flags]).start();
   }
 
   /** Returns the port of this machine that `withExposedPorts` has set. */
   private givenPort(port: number): number | undefined {
-    const given = this.exposedPorts.findLast((each) => typeof each === "object" && each.container === port);
-    return typeof given === "object" ? given.host : undefined;
+    const mapping = this.exposedPorts.findLast((each) => typeof each === "object" && each.container === port);
+    return typeof mapping === "object" ? mapping.host : undefined;
   }
 
-  /** The default image is in no registry, so the error of a pull would not help. */
+  /** Checks that Docker has the default image. It is in no registry, so the error of a pull would not help. */
   private async checkImage(): Promise<void> {
-    if (this.imageName.string !== IMAGE) return;
+    if (this.imageName.string !== DEFAULT_IMAGE) return;
     const { image } = await getContainerRuntimeClient();
     if (await image.exists(this.imageName)) return;
     throw new TestClusterError(
       "start",
-      `Docker has no image ${IMAGE}. Load it with \`docker load -i quorate-${version}-image.tar.gz\`, or name another: new QuorateContainer("IMAGE").`,
+      `Docker has no image ${DEFAULT_IMAGE}. Load it with \`docker load -i quorate-${version}-image.tar.gz\`, or name another: new QuorateContainer("IMAGE").`,
     );
   }
 }
 
-/** @param own The containers of one member. */
-function memberIn(
-  own: readonly (Pick<ContainerPlan, "kind" | "name"> & { readonly container: StartedTestContainer })[],
+/**
+ * Builds a controllable member from its containers.
+ *
+ * @param containers The containers of one member.
+ */
+function toControlledMember(
+  containers: readonly (Pick<ContainerPlan, "kind" | "name"> & { readonly container: StartedTestContainer })[],
 ): ControlledMember {
-  const first = own[0]!;
+  const first = containers[0]!;
   if (first.kind === "member")
     return new ContainerMember(
       first.name,
@@ -250,7 +254,7 @@ function memberIn(
       natsUrlOf(first.container),
       first.container,
     );
-  const processes = own.map(
+  const processes = containers.map(
     ({ kind, container }) =>
       new ContainerProcess(kind, (kind === "broker" ? natsUrlOf : httpUrlOf)(container), container),
   );

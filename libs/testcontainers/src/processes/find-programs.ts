@@ -11,8 +11,8 @@ export function findQuorate(folder = process.cwd(), path = process.env["PATH"] ?
   // A bundle that is an ES module doesn't know its directory.
   const projects = [folder, ...(typeof __dirname === "string" ? [__dirname] : [])].flatMap(withParents);
   const folders = projects.map((project) => join(project, "node_modules/.bin"));
-  const found = findProgram("quorate", [...folders, ...pathFolders(path)]);
-  if (found !== undefined) return found;
+  const program = findProgram("quorate", [...folders, ...pathFolders(path)]);
+  if (program !== undefined) return program;
   throw new TestClusterError(
     "start",
     "The program `quorate` is not installed. Add it to the project with `npm install --save-dev` and the file of the package `quorate`, " +
@@ -26,8 +26,8 @@ export function findQuorate(folder = process.cwd(), path = process.env["PATH"] ?
  * @throws {TestClusterError} It isn't installed.
  */
 export function findBroker(quorate: string): string {
-  const found = findNatsServer(dirname(quorate));
-  if (found !== undefined) return found;
+  const program = findNatsServer(dirname(quorate));
+  if (program !== undefined) return program;
   throw new TestClusterError(
     "start",
     "The program `nats-server` is not installed. Install the package `nats-server` of your system, or take it from " +

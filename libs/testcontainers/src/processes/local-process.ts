@@ -14,7 +14,7 @@ export interface LocalProcessOptions {
 
 const LOG_LINES_SHOWN = 10;
 
-/** A process of this machine. It never outlives the tests, and their end deletes the directory. */
+/** A local process. It never outlives the test process, whose exit also deletes the cluster's directory. */
 export class LocalProcess implements ControlledProcess {
   readonly member: string;
   readonly #logFile: string;

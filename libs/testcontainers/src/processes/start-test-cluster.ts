@@ -35,7 +35,7 @@ export interface TestClusterOptions {
 export interface TestServicesOptions extends TestClusterOptions, SeparateServicesOptions {}
 
 const OPTION_NAMES = ["members", "cluster", "environment", "program"];
-const START_MS = 60_000;
+const START_TIMEOUT_MS = 60_000;
 const HOST = "127.0.0.1";
 
 /**
@@ -63,18 +63,18 @@ async function start(
   checkClusterName(cluster);
   const natsServer = findBroker(program);
   const names = memberNames(count);
-  const held = new PortReservations();
+  const reservedPorts = new PortReservations();
   const folder = mkdtempSync(join(tmpdir(), "quorate-test-"));
   const target = services && { QUORATE_TARGET: join(folder, "backups") };
-  const env = { ...withoutOwnVariables(process.env), ...target, ...options.environment };
+  const env = { ...withoutClusterVariables(process.env), ...target, ...options.environment };
   let processes: readonly LocalProcess[] = [];
-  const end = async (): Promise<void> => {
+  const cleanUp = async (): Promise<void> => {
     await Promise.all(processes.map((each) => each.kill()));
     await rm(folder, { recursive: true, force: true });
-    held[Symbol.dispose]();
+    reservedPorts[Symbol.dispose]();
   };
   try {
-    processes = await planProcesses({ names, cluster, program, natsServer, env, folder, services }, held);
+    processes = await planProcesses({ names, cluster, program, natsServer, env, folder, services }, reservedPorts);
     await Promise.all(processes.map((each) => each.start()));
     await untilStarted(processes);
     const members = names.map(
@@ -84,9 +84,9 @@ async function start(
           processes.filter(({ member }) => member === name),
         ),
     );
-    return await ClusterControls.connect({ members, cluster, end });
+    return await ClusterControls.connect({ members, cluster, end: cleanUp });
   } catch (error) {
-    await end();
+    await cleanUp();
     throw error;
   }
 }
@@ -108,10 +108,10 @@ interface ClusterPlan {
   readonly services: SeparateServicesOptions | undefined;
 }
 
-async function planProcesses(plan: ClusterPlan, held: PortReservations): Promise<LocalProcess[]> {
+async function planProcesses(plan: ClusterPlan, reservedPorts: PortReservations): Promise<LocalProcess[]> {
   const { cluster, program, env, folder, services } = plan;
   const freeUrl = async (scheme = "http"): Promise<string> =>
-    `${scheme}://${HOST}:${(await held.reserve(1))[0]!}`;
+    `${scheme}://${HOST}:${(await reservedPorts.reserve(1))[0]!}`;
   const peerUrls = new Map<string, string>();
   for (const name of plan.names) peerUrls.set(name, await freeUrl());
   const processes: LocalProcess[] = [];
@@ -119,29 +119,29 @@ async function planProcesses(plan: ClusterPlan, held: PortReservations): Promise
     const natsUrl = await freeUrl("nats");
     const advertisedClientUrl = await freeUrl();
     const shared = { name, cluster, peerUrls, natsUrl, advertisedClientUrl, dataDir: join(folder, name) };
-    const place = { name, env, folder };
+    const processOptions = { name, env, folder };
     const config = join(folder, `${name}-broker.conf`);
     writeFileSync(config, openBrokerConfig(shared, natsUrl, peerUrl));
-    processes.push(new LocalProcess("broker", natsUrl, [plan.natsServer, "-c", config], place));
+    processes.push(new LocalProcess("broker", natsUrl, [plan.natsServer, "-c", config], processOptions));
     for (const kind of services === undefined ? (["member"] as const) : servicesOf(name, services)) {
       const url = kind === "member" || kind === "kv-gateway" ? advertisedClientUrl : await freeUrl();
       const settings = { ...shared, listenClientUrl: url };
-      const words = kind === "member" ? memberArguments(settings) : serviceArguments(kind, settings);
-      processes.push(new LocalProcess(kind, url, [program, ...words], place));
+      const args = kind === "member" ? memberArguments(settings) : serviceArguments(kind, settings);
+      processes.push(new LocalProcess(kind, url, [program, ...args], processOptions));
     }
   }
   return processes;
 }
 
-/** The variables of other clusters, and of etcd, would set options of the members. */
-function withoutOwnVariables(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+/** Removes the environment variables of Quorate and etcd, which are meant for other clusters and would set options of the members. */
+function withoutClusterVariables(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !/^(?:QUORATE|ETCD)_/.test(name)));
 }
 
 async function untilStarted(processes: readonly LocalProcess[]): Promise<void> {
   for (const { kind, member, url } of processes) {
-    if (kind === "broker") continue; // the others are ready only with it
-    await until(`the ${kind} of ${member} to serve`, START_MS, async () => {
+    if (kind === "broker") continue; // the other services are ready only once their broker is
+    await until(`the ${kind} of ${member} to serve`, START_TIMEOUT_MS, async () => {
       for (const each of processes) each.checkRunning();
       return (await isReady(url)) || undefined;
     });
