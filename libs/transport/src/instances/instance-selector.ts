@@ -95,9 +95,10 @@ export class InstanceSelector {
     const uncheckedForMs = Math.min(now - instance.lastCheckAt, this.#selectedForMs(now));
     if (uncheckedForMs >= CHECK_INTERVAL_IN_USE_MS) this.checkHealth(instance);
     if (instance.state === "unready") return this.searchIfNeeded();
+    if (!this.#isRebalanceDue(instance, now)) return;
     // A discovery probe may be lost, or find an unready instance. Then the next one follows soon.
     const intervalMs = Math.min(REBALANCE_AFTER_MS[instance.state], CHECK_INTERVAL_MIN_MS);
-    if (this.#isRebalanceDue(instance, now) && now - this.#lastDiscoveryAt >= intervalMs) this.#discover();
+    if (now - this.#lastDiscoveryAt >= intervalMs) this.#discover();
   }
 
   /** Sends a health check to `instance`, unless it has just had one. */
