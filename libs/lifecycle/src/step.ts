@@ -3,12 +3,12 @@ import type { Note, RefusalReason, WaitReason } from "./advice";
 import type { Network, Question, UnfinishedWork } from "./facts";
 import type { Identity, MemberRecord } from "./record";
 
-/** What a starting member does next. Each step may be repeated, so the next start goes on where a killed one has ended. */
+/** What a starting member does next. Each step is idempotent, so the next start resumes where a killed one has ended. */
 export type Step =
   | { readonly kind: "ask"; readonly question: Question }
   | { readonly kind: "finish"; readonly work: UnfinishedWork }
   | { readonly kind: "connect"; readonly network: Network }
-  /** `note` is logged once the record is on disk. */
+  /** Writes the record. `warning` is logged once the record is on disk. */
   | { readonly kind: "write"; readonly record: MemberRecord; readonly note?: Note | undefined }
   | { readonly kind: "quarantine"; readonly part: QuarantinedPart; readonly note: Note }
   | { readonly kind: "take-over"; readonly identity: Identity; readonly gaveUpPreferredName: boolean }
@@ -22,39 +22,39 @@ export type Step =
  */
 export type QuarantinedPart = "state" | "data" | "member";
 
-/** The responses of other members are forgotten after a wait, and asked for again. */
+/** The step that pauses the start. The responses of other members are dropped after it, and requested again. */
 export interface Wait {
   readonly kind: "wait";
-  /** `undefined`: nothing is logged. */
+  /** The reason to log. If `undefined`, nothing is logged. */
   readonly reason?: WaitReason | undefined;
-  /** Default: a moment. */
+  /** How long to wait, in milliseconds. The default is a short pause. */
   readonly ms?: number;
 }
 
-/** The process ends, because only a person can help. */
+/** The step that makes the process exit, because only an operator can help. */
 export interface Refusal {
   readonly kind: "refuse";
   readonly reason: RefusalReason;
-  /** Is written before the end. */
+  /** A record to write before the process exits. */
   readonly record?: MemberRecord;
 }
 
-/** The member may open its data and vote. If its record says that it is fenced, `RivalClusterMonitor` keeps its Raft stopped. */
+/** The step that lets the member open its data and vote. If its record says that it is fenced, `RivalClusterMonitor` keeps its Raft stopped. */
 export interface Run {
   readonly kind: "run";
   readonly identity: Identity;
   readonly lineage: Lineage;
-  /** "force": the data become those of a new cluster first. */
+  /** What happens to the data. With "force", they first become the data of a new cluster. */
   readonly data: "create" | "open" | "force";
   readonly warnings: readonly Note[];
 }
 
-export function ask(question: Question): Step {
-  return { kind: "ask", question };
+export function ask(query: Question): Step {
+  return { kind: "ask", question: query };
 }
 
-export function write(record: MemberRecord, note?: Note): Step {
-  return { kind: "write", record, note };
+export function write(record: MemberRecord, warning?: Note): Step {
+  return { kind: "write", record, note: warning };
 }
 
 export function wait(reason?: WaitReason): Wait {

@@ -6,16 +6,20 @@ export const EMPTY_ANSWER = { kind: "empty", directoryId: "e", without: [] };
 
 /** Returns the responses of m2 and m3. */
 export function answering(...answers: (object | undefined)[]): Heard {
-  return { founders: answers.map((answer, at) => ({ id: BigInt(at + 2), name: `m${at + 2}`, answer })) };
+  return { founders: answers.map((answer, index) => ({ id: BigInt(index + 2), name: `m${index + 2}`, answer })) };
 }
 
-/** Returns the response of an initial member that has begun. @param directory The directory of m1 in its agreement. */
+/**
+ * Returns the response of an initial member that has begun.
+ *
+ * @param directory The directory id of m1 in that member's agreement.
+ */
 export function begunWith(directory?: string, copy?: object): object {
   const agreement = directory && { clusterId: 8n, directories: new Map([[1n, directory]]) };
   return { kind: "begun", copy, agreement };
 }
 
 /** Returns the next step of m1, an empty initial member among three, with what the operator is told. */
-export function founderStep(heard: Heard, flags: Partial<Flags> = {}, more: Partial<Facts> = {}): object {
-  return advised({ founders: FOUNDERS, ...flags }, EMPTY, heard, more);
+export function founderStep(responses: Heard, flags: Partial<Flags> = {}, overrides: Partial<Facts> = {}): object {
+  return advised({ founders: FOUNDERS, ...flags }, EMPTY, responses, overrides);
 }

@@ -1,4 +1,4 @@
-// The cluster 8 and the clusters that have replaced it: 9 by `quorate recover`, and 0x19 by a failover that has noted no revision.
+// The cluster 8 and the clusters that have replaced it: 9 by `quorate recover`, and 0x19 by a failover that has recorded no revision.
 import type { Ancestor, Lineage } from "@quorate/lineage";
 import type { Greeting, RunningFacts, SideReport } from "../src/facts";
 import type { Side } from "../src/record";
@@ -43,7 +43,7 @@ export function greetingOf({ ancestors }: Lineage): Greeting {
   return greeting("m2", { brokerCluster: "c~9", ancestors });
 }
 
-/** "used" comes from the successor, and the other states from the predecessor. */
+/** Returns a side report. "used" comes from the successor, and the other states from the predecessor. */
 export function sideReport(state: SideReport["state"]): SideReport {
   return state === "used"
     ? { state, from: 9n, about: 8n, orderedAt: 0 }
@@ -51,6 +51,6 @@ export function sideReport(state: SideReport["state"]): SideReport {
 }
 
 /** Reviews a member of one side, which has only just met the other. */
-export function reviewedIn(lineage: Lineage, more: Partial<RunningFacts>, hasLeader = true): Review {
-  return reviewed({ lineage, record: RUN, metMs: 0, ...more }, 1, hasLeader);
+export function reviewedIn(lineage: Lineage, overrides: Partial<RunningFacts>, hasLeader = true): Review {
+  return reviewed({ lineage, record: RUN, metMs: 0, ...overrides }, 1, hasLeader);
 }

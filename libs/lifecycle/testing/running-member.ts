@@ -7,15 +7,15 @@ export const OWN_LINEAGE = { clusterId: 9n, ancestors: [] };
 export const NO_EFFECT = { changes: [], restarts: false };
 const LONG_MS = 60_000;
 
-/** Returns the facts of m1. A cluster with an odd id has the brokers of a forced or recovered one. */
-export function runningFactsOf(more: Partial<RunningFacts>, founders = 3, hasLeader = true): RunningFacts {
+/** Returns the review input of m1. A cluster with an odd id has the brokers of a forced or recovered one. */
+export function runningFactsOf(overrides: Partial<RunningFacts>, initialMemberCount = 3, hasLeader = true): RunningFacts {
   const flags: Flags = {
     ...FLAGS,
-    founders: Array.from({ length: founders }, (_, at) => ({ id: BigInt(at + 1), name: `m${at + 1}` })),
+    founders: Array.from({ length: initialMemberCount }, (_, index) => ({ id: BigInt(index + 1), name: `m${index + 1}` })),
     peerUrls: ["http://new1"],
     brokersOf: (cluster, id) => (id % 2n === 1n ? `${cluster}~${id}` : cluster),
   };
-  const { clusterId } = more.lineage ?? OWN_LINEAGE;
+  const { clusterId } = overrides.lineage ?? OWN_LINEAGE;
   const own = { clusterId, revision: 5, lastIndex: 9, appliedIndex: 9, hasLeader };
   return {
     flags,
@@ -28,20 +28,20 @@ export function runningFactsOf(more: Partial<RunningFacts>, founders = 3, hasLea
     heard: {},
     metMs: LONG_MS,
     writes: { after: 0, isUnused: false, lacks: () => false },
-    ...more,
+    ...overrides,
   };
 }
 
-export function reviewed(...given: Parameters<typeof runningFactsOf>): Review {
-  return review(runningFactsOf(...given));
+export function reviewed(...args: Parameters<typeof runningFactsOf>): Review {
+  return review(runningFactsOf(...args));
 }
 
 export function activeWith(addresses: Addresses): MemberRecord {
   return { ...ACTIVE_RECORD, addresses };
 }
 
-export function noticeOfM2(more: Partial<Notice>): Notice {
-  return { sender: 2n, name: "m2", term: 1, leader: undefined, ...more };
+export function noticeOfM2(overrides: Partial<Notice>): Notice {
+  return { sender: 2n, name: "m2", term: 1, leader: undefined, ...overrides };
 }
 
 /** Returns what a review makes the member do, without what it only reports. */

@@ -4,7 +4,7 @@ import { ACTIVE_RECORD, NO_RECORD, type Identity, type MemberRecord, type Retire
 import { decide } from "../src/start";
 import type { Step } from "../src/step";
 
-/** Answers to a starting member's questions. Each needs only the fields that the test depends on. */
+/** Responses to a starting member's queries. Each needs only the fields that the test depends on. */
 export type Heard = Partial<Record<keyof Answers, unknown>>;
 
 export const FLAGS: Flags = {
@@ -66,16 +66,16 @@ export const EMPTY = { contents: "empty", record: { ...NO_RECORD, directoryId: "
 
 export const LEADER: Notice = { sender: 2n, name: "m2", term: 3, leader: 2n, lineage: LINEAGE };
 export const FOLLOWER = { ...LEADER, sender: 3n, leader: undefined };
-/** The leader would admit the member. */
+/** The responses of a cluster whose leader would admit the member. */
 export const GRANTED = { notices: [LEADER], dryRun: { kind: "granted", clusterId: 8n } };
 export const FORK = { term: 2, index: 10, revision: 6 };
 export const REPLACED_AT = 5000;
 export const OFFLINE = { network: undefined };
 
-/** Matches the step in which a member draws a new id, to ask the leader for admission. */
+/** Matches the step in which a member stores a new random id, to ask the leader for admission. */
 export const DRAWS_NEW_ID = { kind: "write", record: { membership: { state: "joining", memberId: 77n } } };
 
-const SILENCE: Partial<Answers> = {
+const NO_PEER_RESPONDS: Partial<Answers> = {
   greetings: [],
   callers: [],
   founders: [],
@@ -93,27 +93,27 @@ export function dataUpTo(index: number): OwnData {
 }
 
 /** Returns the directory of a member that has run, with these changes in its record. */
-export function usedWith(more: Partial<MemberRecord>): Pick<Folder, "record"> {
-  return { record: { ...RUN, ...more } };
+export function usedWith(overrides: Partial<MemberRecord>): Pick<Folder, "record"> {
+  return { record: { ...RUN, ...overrides } };
 }
 
-export function usedBy(more: Partial<Identity>): Pick<Folder, "record"> {
-  return usedWith({ identity: { ...IDENTITY, ...more } });
+export function usedBy(overrides: Partial<Identity>): Pick<Folder, "record"> {
+  return usedWith({ identity: { ...IDENTITY, ...overrides } });
 }
 
 export function retired(
   state: Retired["state"],
-  more: Pick<Retired, "extraWrites"> & { readonly fromIndex?: number } = {},
+  overrides: Pick<Retired, "extraWrites"> & { readonly fromIndex?: number } = {},
 ): Pick<Folder, "record"> {
-  return usedWith({ retirement: { state, clusterId: 8n, ...more } });
+  return usedWith({ retirement: { state, clusterId: 8n, ...overrides } });
 }
 
-export function emptyWith(more: Partial<MemberRecord>): Pick<Folder, "contents" | "record"> {
-  return { ...EMPTY, record: { ...EMPTY.record, ...more } };
+export function emptyWith(overrides: Partial<MemberRecord>): Pick<Folder, "contents" | "record"> {
+  return { ...EMPTY, record: { ...EMPTY.record, ...overrides } };
 }
 
-export function greeting(name: string, more: Partial<Greeting> = {}): Greeting {
-  return { name, url: `http://${name}`, cluster: "c", brokerCluster: "c", ancestors: [], ...more };
+export function greeting(name: string, overrides: Partial<Greeting> = {}): Greeting {
+  return { name, url: `http://${name}`, cluster: "c", brokerCluster: "c", ancestors: [], ...overrides };
 }
 
 /** Returns the greeting of a cluster that has replaced the cluster 8 with this mark. */
@@ -131,8 +131,8 @@ export function list(...members: object[]): object {
   return { clusterId: 8n, members: [listed(2n, "m2", true), ...members] };
 }
 
-export function asks(about: string, more: object = {}): object {
-  return { kind: "ask", question: { about, ...more } };
+export function asks(about: string, overrides: object = {}): object {
+  return { kind: "ask", question: { about, ...overrides } };
 }
 
 export function joinsAs(memberId: bigint): object {
@@ -144,37 +144,37 @@ export function says(text: RegExp): { readonly text: unknown } {
   return { text: expect.stringMatching(text) };
 }
 
-/** A member that has run, hears nobody, and is connected, unless the arguments say otherwise. */
+/** Returns the start input of a member that has run, sees no peer, and is connected, unless the arguments say otherwise. */
 export function factsOf(
   flags: Partial<Flags>,
   folder: Partial<Folder> = {},
-  heard: Heard = {},
-  more: Partial<Facts> = {},
+  responses: Heard = {},
+  overrides: Partial<Facts> = {},
 ): Facts {
   return {
     flags: { ...FLAGS, ...flags },
     folder: { path: "dir", contents: "member", record: RUN, ...folder },
-    heard: { ...SILENCE, ...(heard as Partial<Answers>) },
+    heard: { ...NO_PEER_RESPONDS, ...(responses as Partial<Answers>) },
     network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: [] },
     drawn: { directoryId: "new", memberId: 77n, clusterId: { renamed: 20n, separated: 21n } },
     met: [],
     takeover: undefined,
     elapsedMs: 0,
     connectedMs: 0,
-    ...more,
+    ...overrides,
   };
 }
 
-export function next(...given: Parameters<typeof factsOf>): Step {
-  return decide(factsOf(...given));
+export function next(...args: Parameters<typeof factsOf>): Step {
+  return decide(factsOf(...args));
 }
 
-/** Like {@link next}, with what the operator is told. */
-export function advised(...given: Parameters<typeof factsOf>): object {
-  return withAdvice(next(...given), given[0]);
+/** Like {@link decideNext}, with what the operator is told. */
+export function advised(...args: Parameters<typeof factsOf>): object {
+  return withAdvice(next(...args), args[0]);
 }
 
-/** Adds to a step the description of its reason, the `text` of its note, or the `texts` of its warnings. */
+/** Adds to a step the description of its reason, the `text` of its warning, or the `texts` of its warnings. */
 export function withAdvice(step: Step | undefined, flags: Partial<Flags> = {}): object {
   if (step?.kind === "refuse")
     return { ...step, ...describeRefusal(step.reason, { ...FLAGS, ...flags }, "dir") };

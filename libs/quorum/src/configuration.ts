@@ -4,8 +4,9 @@ import type { ByRole, MemberRole } from "./member-role";
 export interface VoterSets<Id> {
   readonly incoming: readonly Id[];
   readonly outgoing: readonly Id[];
-  /** The address of the witness's object for `incoming`. Only an even set has one, and no other set has ever had the same. */
+  /** The witness key of `incoming`: the address of its object in the witness's store. Only an even set has one, and no other set has ever had the same key. */
   readonly incomingObject?: string;
+  /** The witness key of `outgoing`. */
   readonly outgoingObject?: string;
 }
 
@@ -18,12 +19,12 @@ export function isVoter<Id>({ incoming, outgoing }: VoterSets<Id>, member: Id): 
   return incoming.includes(member) || outgoing.includes(member);
 }
 
-/** Every member with a vote, once. */
+/** Returns every member with a vote, each once. */
 export function votersOf<Id>({ incoming, outgoing }: VoterSets<Id>): Id[] {
   return [...new Set([...incoming, ...outgoing])];
 }
 
-/** Every member once, the voters first. */
+/** Returns every member once, the voters first. */
 export function membersOf<Id>(configuration: Configuration<Id>): Id[] {
   const members: ByRole<readonly Id[]> = { voter: votersOf(configuration), learner: configuration.learners };
   return [...new Set(Object.values(members).flat())];
@@ -35,7 +36,7 @@ export function roleIn<Id>({ learners }: Pick<Configuration<Id>, "learners">, me
   return (Object.keys(isListed) as (keyof typeof isListed)[]).find((role) => isListed[role]) ?? "voter";
 }
 
-/** Returns only the objects that are set, for copying them into another configuration. An empty address stands for none. */
+/** Returns only the witness keys that are set, for copying them into another configuration. An empty key stands for none. */
 export function objectsOf({
   incomingObject,
   outgoingObject,

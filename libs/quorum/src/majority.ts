@@ -1,4 +1,4 @@
-/** Returns the fewest of so many voters that are a majority. Any two majorities share a voter, and all of Raft's safety rests on that. */
+/** Returns the size of a majority of so many voters. Any two majorities share a voter, and all of Raft's safety rests on that. */
 export function majorityOf(voters: number): number {
   return (voters >> 1) + 1;
 }
@@ -12,14 +12,14 @@ export function isMajority(count: number, voters: number): boolean {
   return count >= majorityOf(voters);
 }
 
-/** Whether `some` are exactly half of `voters`. A half shares a voter with every majority, but not with the other half. */
-export function isHalf<Voter>(some: readonly Voter[], voters: readonly Voter[]): boolean {
+/** Whether `subset` is exactly half of `voters`. A half shares a voter with every majority, but not with the other half. */
+export function isHalf<Voter>(subset: readonly Voter[], voters: readonly Voter[]): boolean {
   return (
-    2 * some.length === voters.length && voters.filter((voter) => some.includes(voter)).length === some.length
+    2 * subset.length === voters.length && voters.filter((voter) => subset.includes(voter)).length === subset.length
   );
 }
 
-/** Whether those that count are a majority of `voters`. No voters have no majority. */
+/** Whether the voters that `counts` selects are a majority of `voters`. An empty set has no majority. */
 export function includesMajority<Voter>(
   voters: readonly Voter[],
   counts: (voter: Voter) => boolean,
@@ -27,7 +27,7 @@ export function includesMajority<Voter>(
   return isMajority(voters.filter((voter) => counts(voter)).length, voters.length);
 }
 
-/** Returns how many of the voters that are `up` may fail before the majority is lost. If it is lost already: minus the missing voters. */
+/** Returns how many of the voters that are `up` may fail before the majority is lost. If it is lost already, the result is minus the number of missing voters. */
 export function spareVoters(up: number, voters: number): number {
   return up - majorityOf(voters);
 }

@@ -1,12 +1,12 @@
 /**
  * What a member is in its cluster's configuration. A learner gets the log, but counts for no majority (thesis §4.2.1).
  *
- * Code that treats the roles differently asks {@link hasVote}, or looks its response up in a {@link ByRole}. It doesn't compare a role with
+ * Code that treats the roles differently asks {@link hasVote}, or looks the value up in a {@link ByRole}. It doesn't compare a role with
  * a name, so that the compiler finds every such place when a role is added.
  */
 export type MemberRole = "voter" | "learner";
 
-/** A decision for each role. */
+/** A table with one value for each role. */
 export type ByRole<Value> = Readonly<Record<MemberRole, Value>>;
 
 const VOTES: ByRole<boolean> = { voter: true, learner: false };

@@ -8,7 +8,7 @@
 import type { VoterSets } from "./configuration";
 import { majorityOf, neededVoters } from "./majority";
 
-/** The half that has claimed each object of the witness, by the object's address. */
+/** The half of the voters that has claimed each witness object, by witness key. */
 export type Claims<Id> = ReadonlyMap<string, readonly Id[]>;
 
 export type VoteResult = "won" | "lost" | "pending";
@@ -23,27 +23,28 @@ export function quorumValue<Id>(
   claims?: Claims<Id>,
 ): number {
   return Math.min(
-    valueInSet(configuration.incoming, claimOf(configuration.incomingObject, claims), valueOf),
-    valueInSet(configuration.outgoing, claimOf(configuration.outgoingObject, claims), valueOf),
+    valueInSet(configuration.incoming, claimedHalf(configuration.incomingObject, claims), valueOf),
+    valueInSet(configuration.outgoing, claimedHalf(configuration.outgoingObject, claims), valueOf),
   );
 }
 
 /**
- * Returns "lost" as soon as the missing votes can't change the result. @param voteOf `undefined` if the member has not
- * answered yet.
+ * Tallies an election. It returns "lost" as soon as the missing votes can't change the result.
+ *
+ * @param voteOf Returns a member's vote, or `undefined` if the member has not responded yet.
  */
 export function voteResult<Id>(
   configuration: VoterSets<Id>,
   voteOf: (member: Id) => boolean | undefined,
   claims?: Claims<Id>,
 ): VoteResult {
-  const incoming = voteInSet(configuration.incoming, claimOf(configuration.incomingObject, claims), voteOf);
-  const outgoing = voteInSet(configuration.outgoing, claimOf(configuration.outgoingObject, claims), voteOf);
+  const incoming = voteInSet(configuration.incoming, claimedHalf(configuration.incomingObject, claims), voteOf);
+  const outgoing = voteInSet(configuration.outgoing, claimedHalf(configuration.outgoingObject, claims), voteOf);
   if (incoming === "lost" || outgoing === "lost") return "lost";
   return incoming === "won" && outgoing === "won" ? "won" : "pending";
 }
 
-/** Whether the members that count can commit an entry and elect a leader without any other. */
+/** Whether the members that `counts` selects can commit an entry and elect a leader without any other member. */
 export function isQuorum<Id>(
   configuration: VoterSets<Id>,
   counts: (member: Id) => boolean,
@@ -52,36 +53,36 @@ export function isQuorum<Id>(
   return voteResult(configuration, counts, claims) === "won";
 }
 
-/** Whether the members that count are a quorum, or would be one if they got the claims that they need. */
+/** Whether the members that `counts` selects are a quorum, or would be one if they got the witness claims that they need. */
 export function couldBeQuorum<Id>(configuration: VoterSets<Id>, counts: (member: Id) => boolean): boolean {
   return (
-    suffice(configuration.incoming, configuration.incomingObject, counts) &&
-    suffice(configuration.outgoing, configuration.outgoingObject, counts)
+    couldBeQuorumOfSet(configuration.incoming, configuration.incomingObject, counts) &&
+    couldBeQuorumOfSet(configuration.outgoing, configuration.outgoingObject, counts)
   );
 }
 
-/** Whether every quorum of each voter set has one of the members that count, whichever half may claim the set's object. */
+/** Whether every quorum of each voter set contains a member that `counts` selects, whichever half may claim the set's witness object. */
 export function meetsEveryQuorum<Id>(configuration: VoterSets<Id>, counts: (member: Id) => boolean): boolean {
-  const others = (member: Id): boolean => !counts(member);
-  const meets = (voters: readonly Id[], object: string | undefined): boolean =>
-    voters.length === 0 || !suffice(voters, object, others);
+  const isOther = (member: Id): boolean => !counts(member);
+  const intersects = (voters: readonly Id[], witnessKey: string | undefined): boolean =>
+    voters.length === 0 || !couldBeQuorumOfSet(voters, witnessKey, isOther);
   return (
-    meets(configuration.incoming, configuration.incomingObject) &&
-    meets(configuration.outgoing, configuration.outgoingObject)
+    intersects(configuration.incoming, configuration.incomingObject) &&
+    intersects(configuration.outgoing, configuration.outgoingObject)
   );
 }
 
-function suffice<Id>(
+function couldBeQuorumOfSet<Id>(
   voters: readonly Id[],
-  object: string | undefined,
+  witnessKey: string | undefined,
   counts: (member: Id) => boolean,
 ): boolean {
   const count = voters.filter((voter) => counts(voter)).length;
-  return voters.length === 0 || count >= neededVoters(voters.length, object !== undefined);
+  return voters.length === 0 || count >= neededVoters(voters.length, witnessKey !== undefined);
 }
 
-function claimOf<Id>(object: string | undefined, claims: Claims<Id> | undefined): readonly Id[] | undefined {
-  return object === undefined ? undefined : claims?.get(object);
+function claimedHalf<Id>(witnessKey: string | undefined, claims: Claims<Id> | undefined): readonly Id[] | undefined {
+  return witnessKey === undefined ? undefined : claims?.get(witnessKey);
 }
 
 function valueInSet<Id>(

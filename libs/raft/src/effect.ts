@@ -90,10 +90,7 @@ export type RaftEffect =
   | { readonly kind: "loss-noticed"; readonly lost: EntryId }
   /** The log is durably as complete as it was before it lost entries. */
   | { readonly kind: "repaired"; readonly last: EntryId }
-  /**
-   * Read an object of the witness, and report `witness-answered`. With `claim`, first store that half in the object if it is open, by an
-   * atomic and durable swap. Never create the object.
-   */
+  /** Read a witness object, and report `witness-answered`. With `claim`, first store that half in the object if it is open, by an atomic and durable compare-and-swap. Never create the object. */
   | { readonly kind: "ask-witness"; readonly object: string; readonly claim?: readonly MemberId[] }
   /** The response to `transfer-leadership`. */
   | { readonly kind: "transfer-ended"; readonly id: number; readonly outcome: TransferOutcome };

@@ -11,7 +11,7 @@ export class ForwardedReads {
   readonly #limits: ForwardLimits;
   readonly #nextId: () => number;
   #waiting: number[] = [];
-  #outstanding: { readonly id: number; readonly reads: readonly number[]; ticks: number } | undefined;
+  #inFlight: { readonly id: number; readonly reads: readonly number[]; ticks: number } | undefined;
 
   /**
    * @param nextId Numbers the forwarded batches. A number must not repeat within a term, even after a restart: a late
@@ -23,7 +23,7 @@ export class ForwardedReads {
   }
 
   get pending(): number {
-    return this.#waiting.length + (this.#outstanding?.reads.length ?? 0);
+    return this.#waiting.length + (this.#inFlight?.reads.length ?? 0);
   }
 
   /** @returns False if too many reads are pending. */
@@ -35,32 +35,36 @@ export class ForwardedReads {
 
   /** Returns the id of a batch to forward now, if one is due. */
   begin(): number | undefined {
-    if (this.#outstanding !== undefined || this.#waiting.length === 0) return undefined;
+    if (this.#inFlight !== undefined || this.#waiting.length === 0) return undefined;
     const id = this.#nextId();
-    this.#outstanding = { id, reads: this.#waiting, ticks: 0 };
+    this.#inFlight = { id, reads: this.#waiting, ticks: 0 };
     this.#waiting = [];
     return id;
   }
 
   /** Returns the reads in batch `id`, or none if that batch has already timed out or was answered. */
   answered(id: number): readonly number[] {
-    if (this.#outstanding?.id !== id) return [];
-    const { reads } = this.#outstanding;
-    this.#outstanding = undefined;
+    if (this.#inFlight?.id !== id) return [];
+    const { reads } = this.#inFlight;
+    this.#inFlight = undefined;
     return reads;
   }
 
-  /** Counts one tick. @returns The reads of a batch that got no response in time. */
+  /**
+   * Counts one tick.
+   *
+   * @returns The reads of a batch that got no response in time.
+   */
   tick(): readonly number[] {
-    if (this.#outstanding === undefined) return [];
-    this.#outstanding.ticks += 1;
-    return this.#outstanding.ticks < this.#limits.timeoutTicks ? [] : this.answered(this.#outstanding.id);
+    if (this.#inFlight === undefined) return [];
+    this.#inFlight.ticks += 1;
+    return this.#inFlight.ticks < this.#limits.timeoutTicks ? [] : this.answered(this.#inFlight.id);
   }
 
   /** Removes and returns all pending reads, because the leader or the term changed. */
   drain(): readonly number[] {
-    const reads = [...(this.#outstanding?.reads ?? []), ...this.#waiting];
-    this.#outstanding = undefined;
+    const reads = [...(this.#inFlight?.reads ?? []), ...this.#waiting];
+    this.#inFlight = undefined;
     this.#waiting = [];
     return reads;
   }

@@ -86,26 +86,26 @@ export type RaftInput =
       readonly at: StateView;
     }
   /**
-   * The view was closed, because nobody read it for long or because too many are open. Also a negative answer to
+   * The view was closed, because nobody read it for long or because too many are open. Also a negative response to
    * `open-snapshot`.
    */
   | { readonly kind: "snapshot-closed"; readonly to: MemberId; readonly transfer: number }
   /** The response to `fetch-snapshot`: the whole snapshot is here, verified and durable, but not in use yet. */
   | { readonly kind: "snapshot-staged"; readonly transfer: number }
   /**
-   * The negative answer to `fetch-snapshot`: it is not available or not what was offered. A later offer starts again.
+   * The negative response to `fetch-snapshot`: it is not available or not what was offered. A later offer starts again.
    */
   | { readonly kind: "snapshot-failed"; readonly transfer: number }
   /** The response to `install-snapshot`: the snapshot has replaced the state, durably. */
   | { readonly kind: "snapshot-installed"; readonly index: LogIndex }
   /** The response to `fetch`: consecutive entries starting at `from`, or none if they can't be read. */
   | { readonly kind: "fetched"; readonly from: LogIndex; readonly entries: readonly Entry[] }
-  /** The response to `ask-witness`. Answers may be late, repeated or out of order. A claim is reported only once it is durable. */
+  /** The response to `ask-witness`. Responses may be late, repeated or out of order. A claim is reported only once it is durable. */
   | {
       readonly kind: "witness-answered";
       readonly object: string;
       readonly state: ObjectState;
-      /** How long a leader needs for a claim, by the store's latency. Other members leave it this time. If it is missing, the last value stays. */
+      /** How many ticks a leader needs for a claim, judged by the store's latency. Other members wait that long before they claim. If it is missing, the last value stays. */
       readonly headStartTicks?: number;
     }
   /**

@@ -2,7 +2,7 @@ import type { Entry, EntryId, LogIndex, MemberId, SnapshotHead, Term } from "./t
 
 /**
  * Messages between members. Each kind has only its own fields. `term` is the sender's term. In a pre-vote it is the
- * term that the sender would campaign in, and a granted answer repeats that term.
+ * term that the sender would campaign in, and a granted response repeats that term.
  *
  * `round` numbers are assigned by the leader, rise within its term, and are repeated in responses. They tell *when the
  * request was sent*. Check-quorum and ReadIndex count that time, never the time at which a response arrived.
@@ -19,7 +19,7 @@ export type Message =
       readonly term: Term;
       readonly granted: boolean;
       readonly committed: CommittedHint;
-      /** This and `tail` come only with a refusal, which is all that older versions see. See `last-resort.ts`. */
+      /** Set if the voter has lost entries, and can't vouch for the candidate's log. This and `tail` come only with a refusal, which is all that older versions see. See `last-resort.ts`. */
       readonly unsure?: true;
       readonly tail?: AppendMessage;
     }

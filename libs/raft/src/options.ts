@@ -5,7 +5,7 @@ import type { MemberId } from "./types";
 export interface RaftOptions {
   readonly memberId: MemberId;
   /**
-   * Minimum time without a leader before a member campaigns. Each timeout is drawn from n to 2n-1 ticks. At least 2.
+   * Minimum time without a leader before a member campaigns. Each timeout is random, from n to 2n-1 ticks. At least 2.
    */
   readonly electionTimeoutTicks: number;
   /** Ticks for which this member has certainly heard no leader when it starts. Default: 0, since it may have heard one just before. */

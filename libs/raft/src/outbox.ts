@@ -2,7 +2,7 @@ import type { Persistence } from "./persistence";
 import type { Envelope, Message } from "./message";
 import type { LogIndex, MemberId, Term } from "./types";
 
-interface HeldMessage {
+interface QueuedMessage {
   readonly envelope: Envelope;
   /** The member's term when the message was created. Once the term has changed, the message is dropped. */
   readonly term: Term;
@@ -17,16 +17,16 @@ interface HeldMessage {
  * the term, the member could campaign again in the same term with a shorter log. Late votes for the longer log would
  * then elect it.
  *
- * A message that claims entries stays true while it waits, unless the term changes. Within a term, a follower claims
+ * A message that acknowledges entries stays true while it waits, unless the term changes. Within a term, a follower claims
  * only entries that match the leader's log. That log never shrinks, and a follower truncates or restarts its own log
- * only where the two do not match. So entries that a truncation removes were claimed in an earlier term, and those
+ * only where the two do not match. So entries that a truncation removes were acknowledged in an earlier term, and those
  * messages are dropped because of their term.
  */
 export class Outbox {
   readonly #persistence: Persistence;
-  #waiting: HeldMessage[] = [];
-  /** Created in this turn, waiting for nothing but the hard state. */
-  #ready: HeldMessage[] = [];
+  #waiting: QueuedMessage[] = [];
+  /** The messages of this turn that need not wait for any write. */
+  #ready: QueuedMessage[] = [];
 
   constructor(dependencies: { readonly persistence: Persistence }) {
     this.#persistence = dependencies.persistence;
@@ -34,35 +34,35 @@ export class Outbox {
 
   /** Sends once the current term and vote are durable. That is at once, unless they have just changed. */
   send(to: MemberId, term: Term, message: Message): void {
-    this.#put({ envelope: { to, message }, term, after: this.#persistence.hardStateId });
+    this.#enqueue({ envelope: { to, message }, term, after: this.#persistence.hardStateId });
   }
 
-  /** Sends a message that claims to hold the log up to `claims`, once that is durable too. */
-  sendClaiming(to: MemberId, term: Term, message: Message, claims: LogIndex): void {
-    const after =
-      claims > this.#persistence.durable ? this.#persistence.latestId : this.#persistence.hardStateId;
-    this.#put({ envelope: { to, message }, term, after });
+  /** Sends a message that acknowledges the log up to `ackedIndex`, once that part of the log is durable too. */
+  sendClaiming(to: MemberId, term: Term, message: Message, ackedIndex: LogIndex): void {
+    const afterWriteId =
+      ackedIndex > this.#persistence.durable ? this.#persistence.latestId : this.#persistence.hardStateId;
+    this.#enqueue({ envelope: { to, message }, term, after: afterWriteId });
   }
 
   /** Returns the messages that may leave now, in the order in which they were created. */
   take(term: Term): Envelope[] {
     const envelopes: Envelope[] = [];
     if (this.#waiting.length > 0) {
-      const kept: HeldMessage[] = [];
+      const stillWaiting: QueuedMessage[] = [];
       for (const waiting of this.#waiting) {
         if (waiting.term !== term) continue;
         if (waiting.after <= this.#persistence.persistedId) envelopes.push(waiting.envelope);
-        else kept.push(waiting);
+        else stillWaiting.push(waiting);
       }
-      this.#waiting = kept;
+      this.#waiting = stillWaiting;
     }
     for (const ready of this.#ready) if (ready.term === term) envelopes.push(ready.envelope);
     this.#ready = [];
     return envelopes;
   }
 
-  #put(waiting: HeldMessage): void {
-    if (waiting.after <= this.#persistence.persistedId) this.#ready.push(waiting);
-    else this.#waiting.push(waiting);
+  #enqueue(queued: QueuedMessage): void {
+    if (queued.after <= this.#persistence.persistedId) this.#ready.push(queued);
+    else this.#waiting.push(queued);
   }
 }

@@ -14,7 +14,7 @@ interface OutstandingWrite {
  *
  * The append ABA problem: entry 5 of term 2 is being written when it is truncated and replaced by one of term 3. When
  * the first write completes, memory holds another entry 5 (or even the same one again, if a third leader put it back),
- * but the disk is about to lose it. So a truncation withdraws the claims of all writes before it. Durability is never
+ * but the disk is about to lose it. So a truncation lowers the index that each earlier write will make durable. Durability is never
  * judged by comparing terms.
  */
 export class Persistence {
@@ -51,12 +51,12 @@ export class Persistence {
     return this.#persistedId;
   }
 
-  /** Once this write is durable, everything in the log is. */
+  /** The id of the newest write. Once it is durable, everything in the log is. */
   get latestId(): number {
     return this.#draftIsEmpty ? this.#lastId : this.#lastId + 1;
   }
 
-  /** Once this write is durable, the current term and vote are. */
+  /** The id of the write that has the current term and vote. */
   get hardStateId(): number {
     return this.#hardStateId;
   }
@@ -66,9 +66,9 @@ export class Persistence {
   }
 
   truncateFrom(index: LogIndex): void {
-    const drafted = this.#draftEntries[0]?.index;
-    if (drafted !== undefined)
-      this.#draftEntries.length = Math.min(this.#draftEntries.length, Math.max(0, index - drafted));
+    const firstDrafted = this.#draftEntries[0]?.index;
+    if (firstDrafted !== undefined)
+      this.#draftEntries.length = Math.min(this.#draftEntries.length, Math.max(0, index - firstDrafted));
     if (index <= this.#issuedLast) {
       this.#draftTruncateFrom = index;
       this.#issuedLast = (index - 1) as LogIndex;

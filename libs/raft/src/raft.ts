@@ -30,7 +30,7 @@ type LeadershipEffect = Extract<RaftEffect, { kind: "leadership" }>;
 export class Raft {
   readonly #member: RaftMember;
   readonly #applier: Applier;
-  readonly #incoming: IncomingSnapshot;
+  readonly #incomingSnapshot: IncomingSnapshot;
   readonly #compaction: LogCompaction;
   readonly #transitions: Transitions;
   /** The highest incarnation (number of starts) seen of each member. */
@@ -47,14 +47,14 @@ export class Raft {
     checkOptions(options);
     this.#member = new RaftMember(options, start, dependencies);
     this.#applier = new Applier(options, start.applied, { log: this.#member.log });
-    this.#incoming = new IncomingSnapshot({ member: this.#member, applier: this.#applier });
+    this.#incomingSnapshot = new IncomingSnapshot({ member: this.#member, applier: this.#applier });
     this.#compaction = new LogCompaction({ member: this.#member });
     this.#transitions = {
       follow: (term, leader) => this.#follow(term, leader),
       preCampaign: () => this.#become(this.#newCandidate("pre-candidate", false)),
       campaign: (transfer) => this.#campaign(transfer),
       lead: () => {
-        this.#incoming.abandon();
+        this.#incomingSnapshot.abandon();
         this.#become(new LeaderRole(this.#member, { transitions: this.#transitions }));
       },
     };
@@ -92,7 +92,7 @@ export class Raft {
       case "persisted":
         this.#member.persisted(input.id);
         this.#role.persisted();
-        this.#incoming.persisted();
+        this.#incomingSnapshot.persisted();
         break;
       case "applied":
         this.#applier.report(input.index);
@@ -105,11 +105,11 @@ export class Raft {
         break;
       case "apply-resumed":
         this.#applier.proceed();
-        this.#incoming.withdrawRequest();
+        this.#incomingSnapshot.withdrawRequest();
         this.#member.readAhead = undefined;
         break;
       case "snapshot-wanted":
-        this.#incoming.request();
+        this.#incomingSnapshot.request();
         break;
       case "applied-durably":
         this.#compaction.appliedDurably(input.index, this.#role.compactionHold, input.stateBytes ?? 0);
@@ -124,14 +124,14 @@ export class Raft {
         this.#role.snapshotClosed(input.to, input.transfer);
         break;
       case "snapshot-staged":
-        this.#incoming.staged(input.transfer, this.#role.role === "follower");
+        this.#incomingSnapshot.staged(input.transfer, this.#role.role === "follower");
         break;
       case "snapshot-failed":
-        this.#incoming.failed(input.transfer);
+        this.#incomingSnapshot.failed(input.transfer);
         break;
       case "snapshot-installed":
         this.#member.readAhead = undefined;
-        this.#reconfigure(this.#incoming.installed(input.index));
+        this.#reconfigure(this.#incomingSnapshot.installed(input.index));
         this.#role.snapshotInstalled(input.index);
         break;
       case "fetched":
@@ -171,7 +171,7 @@ export class Raft {
     return effects;
   }
 
-  /** As in `status`, which costs more. */
+  /** The commit index, as in `status`, which costs more. */
   get commit(): LogIndex {
     return this.#member.log.commit;
   }
@@ -212,14 +212,14 @@ export class Raft {
   }
 
   #receive(from: MemberId, incarnation: number, message: Message): void {
-    const known = this.#incarnations.get(from) ?? 0;
-    if (incarnation < known) return; // sent before its last crash, so it may not be true any more
-    if (incarnation > known) {
+    const lastIncarnation = this.#incarnations.get(from) ?? 0;
+    if (incarnation < lastIncarnation) return; // sent before its last crash, so it may not be true any more
+    if (incarnation > lastIncarnation) {
       this.#incarnations.set(from, incarnation);
-      if (known > 0) this.#role.restarted(from);
+      if (lastIncarnation > 0) this.#role.restarted(from);
     }
 
-    if (message.kind === "pre-vote" || message.kind === "pre-vote-response") this.#learn(message.committed);
+    if (message.kind === "pre-vote" || message.kind === "pre-vote-response") this.#learnCommitted(message.committed);
     // The term in a pre-vote and in its grant is a future term that no member has entered.
     if (message.kind === "pre-vote") return answerPreVote(this.#member, this.#role, from, message);
     if (message.kind === "pre-vote-response" && message.granted) {
@@ -227,7 +227,7 @@ export class Raft {
       return;
     }
 
-    // A pre-vote doesn't raise the term of a voter, so the help of one with an older term must count too.
+    // A pre-vote doesn't raise a voter's term, so an unsure vote or a log tail from a voter with an older term must count too.
     if (message.kind === "pre-vote-response" && message.term < this.#member.term) {
       if (message.unsure ?? message.tail) this.#role.receive(from, message);
       return;
@@ -236,7 +236,7 @@ export class Raft {
     // A `timeout-now` of another term is late, or comes from a leader whose log this member can't hold.
     if (message.kind === "timeout-now" && message.term !== this.#member.term) return;
 
-    if (message.term < this.#member.term) return this.#answerOutdated(from, message);
+    if (message.term < this.#member.term) return this.#respondToStaleMessage(from, message);
     const fromLeader = isFromLeader(message);
     if (fromLeader) this.#member.witness.leaderSeen();
     if (message.term > this.#member.term) {
@@ -253,7 +253,7 @@ export class Raft {
    * Learns from other members which entries are committed. A leader ignores this: it decides itself. If this shows
    * that the configuration of a running campaign is outdated, the member stops campaigning.
    */
-  #learn(committed: CommittedHint): void {
+  #learnCommitted(committed: CommittedHint): void {
     if (committed === undefined || this.#role.role === "leader") return;
     this.#member.learnCommitted(committed);
     if (this.#role.role !== "follower" && !this.#member.mayCampaign)
@@ -265,7 +265,7 @@ export class Raft {
    * resigns, and a member stuck in an old term can continue. A vote request gets no response. Its sender may be a
    * candidate of the current term by now and would count the refusal; its next pre-vote tells it the term.
    */
-  #answerOutdated(from: MemberId, message: Message): void {
+  #respondToStaleMessage(from: MemberId, message: Message): void {
     const { term } = this.#member;
     switch (message.kind) {
       case "append":
@@ -290,7 +290,7 @@ export class Raft {
     this.#follow(term, undefined);
   }
 
-  /** A pre-vote promises nothing, so it may be repeated before all members have answered. A real vote may not. */
+  /** Starts a pre-vote without waiting for the election timeout. A pre-vote promises nothing, so it may be repeated before all members have responded. A real vote may not. */
   #campaignNow(term: Term): void {
     const { role, leader } = this.#role;
     const isWaiting = role === "pre-candidate" || (role === "follower" && leader === undefined);
@@ -324,7 +324,7 @@ export class Raft {
     const onDamage = (): void => void (this.#damagedAppends += 1);
     return new FollowerRole(this.#member, leader, {
       transitions: this.#transitions,
-      incoming: this.#incoming,
+      incoming: this.#incomingSnapshot,
       onDamage,
     });
   }

@@ -4,8 +4,8 @@
  * A read must see every write that was acknowledged before the read began. The leader can't simply answer from its state, because another
  * leader may have been elected without its knowledge, and may have committed newer writes.
  *
- * So the leader notes its commit index, and sends a numbered round of heartbeats. If a quorum answers, no newer leader had committed
- * anything when the round began. The noted index is then the *read index*: any state that has applied it may answer the read.
+ * So the leader records its commit index, and sends a numbered round of heartbeats. If a quorum answers, no newer leader had committed
+ * anything when the round began. The recorded index is then the *read index*: any state that has applied it may answer the read.
  *
  * Only a round that *began after* the arrival of a read proves this. There is one round for reads at a time, and all reads that arrive
  * meanwhile share the next one. For example, a read that arrives while round 8 is under way isn't confirmed by the responses to round 8, even
@@ -38,8 +38,8 @@ interface Round {
 /** The reads that wait at the leader: those of the round under way, and those for the next round. */
 export class ReadIndexQueue {
   readonly #pendingMax: number;
-  #own: number[] = [];
-  #peers: PeerRead[] = [];
+  #localReads: number[] = [];
+  #peerReads: PeerRead[] = [];
   #round: Round | undefined;
 
   constructor(pendingMax: number) {
@@ -49,33 +49,37 @@ export class ReadIndexQueue {
   get pending(): number {
     const inRound =
       this.#round === undefined ? 0 : this.#round.reads.own.length + this.#round.reads.peers.length;
-    return this.#own.length + this.#peers.length + inRound;
+    return this.#localReads.length + this.#peerReads.length + inRound;
   }
 
   /** True if reads wait and no round is in progress. */
   get waiting(): boolean {
-    return this.#round === undefined && this.#own.length + this.#peers.length > 0;
+    return this.#round === undefined && this.#localReads.length + this.#peerReads.length > 0;
   }
 
   /** @returns False if too many reads are pending. */
   addOwn(id: number): boolean {
     if (this.pending >= this.#pendingMax) return false;
-    this.#own.push(id);
+    this.#localReads.push(id);
     return true;
   }
 
   /** @returns False if too many reads are pending. */
   addPeer(read: PeerRead): boolean {
     if (this.pending >= this.#pendingMax) return false;
-    this.#peers.push(read);
+    this.#peerReads.push(read);
     return true;
   }
 
-  /** Moves all waiting reads into round `number`, which is about to be sent. @param index The current commit index. */
+  /**
+   * Moves all waiting reads into round `number`, which is about to be sent.
+   *
+   * @param index The current commit index.
+   */
   begin(number: number, index: LogIndex): void {
-    this.#round = { number, index, reads: { own: this.#own, peers: this.#peers } };
-    this.#own = [];
-    this.#peers = [];
+    this.#round = { number, index, reads: { own: this.#localReads, peers: this.#peerReads } };
+    this.#localReads = [];
+    this.#peerReads = [];
   }
 
   /** Ends the current round if a quorum has answered it or a later one. */
@@ -88,11 +92,11 @@ export class ReadIndexQueue {
 
   /** Removes and returns all pending reads, because the leadership ended. */
   drain(): ReadBatch {
-    const own = [...(this.#round?.reads.own ?? []), ...this.#own];
-    const peers = [...(this.#round?.reads.peers ?? []), ...this.#peers];
+    const local = [...(this.#round?.reads.own ?? []), ...this.#localReads];
+    const peers = [...(this.#round?.reads.peers ?? []), ...this.#peerReads];
     this.#round = undefined;
-    this.#own = [];
-    this.#peers = [];
-    return { own, peers };
+    this.#localReads = [];
+    this.#peerReads = [];
+    return { own: local, peers };
   }
 }

@@ -12,7 +12,7 @@ export interface RaftStart {
   readonly termRuns: readonly EntryId[];
   /**
    * The newest entries, without a gap up to the last. Empty only if the log is. An uncommitted entry that is left out
-   * counts as a change of the voters, which may keep a held member from campaigning.
+   * counts as a change of the voters, which may keep a member that is blocked at an entry from campaigning.
    */
   readonly tail: readonly Entry[];
   /**
@@ -22,7 +22,7 @@ export interface RaftStart {
    */
   readonly applied: LogIndex;
   /**
-   * The newest entry that this member held and has lost. The member then starts in repair mode (see Repair). Only in
+   * The newest entry that this member held and has lost. The member then starts in repair mode (see `RepairMode`). Only in
    * this case may `applied` and the commit index be after the end of the log, and `applied` must not be after this
    * entry.
    */

@@ -37,18 +37,15 @@ export interface RaftStatus {
 }
 
 export interface WitnessStatus {
-  /** The object of the incoming voters, if they have one. */
+  /** The state of the incoming voters' witness object, if they have one. */
   readonly object: ObjectState["kind"] | undefined;
   /** The claims that count for this leader. */
   readonly claims: Claims<MemberId>;
   /** The members that have announced their stop. They may still seem active. The leader may be among them. */
   readonly stopping: readonly MemberId[];
-  /**
-   * Every voter would start with the current voters and object after a crash. So earlier objects can be deleted, and an open object
-   * means that either half may be lost, if the other one can apply entries. The leader's core doesn't know of held members.
-   */
+  /** Whether every voter would start with the current voters and witness object after a crash. Earlier objects can then be deleted, and an open object means that either half may be lost, if the other one can apply entries. The leader's core doesn't know which members are blocked at an entry. */
   readonly isChangeFinished: boolean;
-  /** The shell should create a new object, and propose it for the same voters. */
+  /** Whether the shell should create a new witness object, and propose it for the same voters. */
   readonly isRenewalDue: boolean;
 }
 

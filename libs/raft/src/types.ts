@@ -32,12 +32,12 @@ export interface Entry extends EntryId {
 /** "empty": a new leader appends it. "command": opaque to Raft. "configuration": changes the members. */
 export type EntryType = "empty" | "command" | "configuration";
 
-/** Must be durable before a message that reveals it leaves the member (thesis §3.8). */
+/** The part of a member's state that must be durable before a message that reveals it leaves the member (thesis §3.8). */
 export interface HardState {
   readonly term: Term;
   /** The candidate that got this member's vote in this term. */
   readonly vote: MemberId | undefined;
-  /** Saves work after a restart. No message waits for it, except for commits of configuration changes. */
+  /** The commit index, which saves work after a restart. No message waits for it, except for commits of configuration changes. */
   readonly commit: LogIndex;
 }
 

@@ -17,7 +17,7 @@ export function isBackedBy(disk: SimulatedDisk, sender: MemberId, { to, message 
     case "vote-response":
       return message.granted || message.unsure ? hasVoted(to) : message.term <= term;
     case "append-response":
-      return message.term <= term && lastClaimed(message) <= disk.lastIndex;
+      return message.term <= term && lastAcknowledged(message) <= disk.lastIndex;
     case "append":
     case "heartbeat":
     case "heartbeat-response":
@@ -31,6 +31,6 @@ export function isBackedBy(disk: SimulatedDisk, sender: MemberId, { to, message 
   }
 }
 
-function lastClaimed({ outcome }: Extract<Message, { kind: "append-response" }>): number {
+function lastAcknowledged({ outcome }: Extract<Message, { kind: "append-response" }>): number {
   return outcome.kind === "accepted" ? outcome.match : 0;
 }

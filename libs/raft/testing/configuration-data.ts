@@ -6,8 +6,8 @@ import type { Configuration, Entry, MemberId } from "../src/types";
  * The data of configuration entries in specs, for example "replace 1 4". An empty text ends a joint configuration. In
  * production the shell defines this format. " @o2" at the end names a new object of the witness.
  */
-export function configurationData(change: ConfigurationChange, object?: string): Uint8Array {
-  return utf8(describeChange(change) + (object === undefined ? "" : ` @${object}`));
+export function configurationData(change: ConfigurationChange, witnessKey?: string): Uint8Array {
+  return utf8(describeChange(change) + (witnessKey === undefined ? "" : ` @${witnessKey}`));
 }
 
 export function changeOf(data: Uint8Array): ConfigurationChange {
@@ -24,19 +24,19 @@ export function configurationAfter(configuration: Configuration, entries: readon
   let result = configuration;
   for (const { type, data } of entries) {
     if (type !== "configuration") continue;
-    const [, object] = textOf(data).split(" @");
-    const change = changeConfiguration(result, data.length === 0 ? leaving(result) : changeOf(data), object);
+    const [, witnessKey] = textOf(data).split(" @");
+    const change = changeConfiguration(result, data.length === 0 ? leaveJointChange(result) : changeOf(data), witnessKey);
     if (change.ok) result = change.configuration;
   }
   return result;
 }
 
-/** Specs store nothing beside the configuration. So an exchange of one voter counts as a replacement, and any other as a switch. */
-function leaving({ incoming, outgoing }: Configuration): ConfigurationChange {
-  const gone = outgoing.filter((id) => !incoming.includes(id));
+/** Returns the change that leaves a joint configuration. Specs store nothing beside the configuration. So an exchange of one voter counts as a replacement, and any other as a switch. */
+function leaveJointChange({ incoming, outgoing }: Configuration): ConfigurationChange {
+  const demoted = outgoing.filter((id) => !incoming.includes(id));
   return {
     kind: "leave-joint",
-    staying: gone.length === 1 && incoming.length === outgoing.length ? [] : gone,
+    staying: demoted.length === 1 && incoming.length === outgoing.length ? [] : demoted,
   };
 }
 

@@ -16,14 +16,14 @@ export function describeId({ term, index }: EntryId): string {
 }
 
 export function describeEntries(entries: readonly Entry[]): string {
-  const words = entries.map((entry) => {
+  const texts = entries.map((entry) => {
     if (entry.type === "empty") return describeId(entry);
     const text =
       entry.type === "command" ? shorten(textOf(entry.data)) : `(${describeChange(changeOf(entry.data))})`;
     return `${describeId(entry)}:${text}`;
   });
-  if (words.length > 6) words.splice(2, words.length - 4, "..");
-  return `[${words.join(" ")}]`;
+  if (texts.length > 6) texts.splice(2, texts.length - 4, "..");
+  return `[${texts.join(" ")}]`;
 }
 
 /** Shortens "aaaaaaaaaaaa" to "a*12". */
@@ -31,8 +31,9 @@ function shorten(text: string): string {
   return text.length > 10 && text === text[0]!.repeat(text.length) ? `${text[0]}*${text.length}` : text;
 }
 
-function describeAnswer({ granted, unsure }: { granted: boolean; unsure?: true }): string {
-  return unsure ? "unsure" : granted ? "granted" : "refused";
+function describeVote({ granted, unsure }: { granted: boolean; unsure?: true }): string {
+  if (unsure) return "unsure";
+  return granted ? "granted" : "refused";
 }
 
 export function describeMessage(message: Message): string {
@@ -43,9 +44,9 @@ export function describeMessage(message: Message): string {
     case "vote":
       return `${head} last=${describeId(message.last)}${message.transfer ? " transfer" : ""}`;
     case "pre-vote-response":
-      return `${head} ${describeAnswer(message)}${describeHint(message.committed)}${message.tail ? ` tail=${describeEntries(message.tail.entries)}` : ""}`;
+      return `${head} ${describeVote(message)}${describeHint(message.committed)}${message.tail ? ` tail=${describeEntries(message.tail.entries)}` : ""}`;
     case "vote-response":
-      return `${head} ${describeAnswer(message)}`;
+      return `${head} ${describeVote(message)}`;
     case "append": {
       const entries = message.entries.length === 0 ? "" : ` entries=${describeEntries(message.entries)}`;
       return `${head} round=${message.round} previous=${describeId(message.previous)} commit=${message.commit}${entries}`;
@@ -83,9 +84,9 @@ export function describeEffect(self: string, effect: RaftEffect): string[] {
       );
     case "persist": {
       const { restart, truncateFrom, entries, hardState } = effect;
-      const kept = restart?.keepsEntries === true ? " keeping-entries" : "";
+      const keepingText = restart?.keepsEntries === true ? " keeping-entries" : "";
       const parts = [
-        restart === undefined ? "" : ` restart=${describeId(restart.snapshot)}${kept}`,
+        restart === undefined ? "" : ` restart=${describeId(restart.snapshot)}${keepingText}`,
         truncateFrom === undefined ? "" : ` truncate-from=${truncateFrom}`,
         entries.length === 0 ? "" : ` entries=${describeEntries(entries)}`,
         hardState === undefined
@@ -138,22 +139,22 @@ export function describeEffect(self: string, effect: RaftEffect): string[] {
 
 /** For example "1,2,3"; "1,2,4&1,2,3" while joint; with "+5" for a learner. */
 export function describeConfiguration({ incoming, outgoing, learners }: Configuration): string {
-  const half = (ids: readonly MemberId[]): string => ids.map(hexId).join(",");
+  const formatIds = (ids: readonly MemberId[]): string => ids.map(hexId).join(",");
   return [
-    half(incoming),
-    outgoing.length > 0 ? `&${half(outgoing)}` : "",
-    learners.length > 0 ? `+${half(learners)}` : "",
+    formatIds(incoming),
+    outgoing.length > 0 ? `&${formatIds(outgoing)}` : "",
+    learners.length > 0 ? `+${formatIds(learners)}` : "",
   ].join("");
 }
 
 export function describeStatus(status: RaftStatus): string[] {
-  const { role, term, vote, leader, last, durable, commit, applied, stateIsWhole, repairUntil, transferee } =
+  const { role, term, vote, leader, last, durable, commit, applied, stateIsWhole: isStateIntact, repairUntil, transferee } =
     status;
-  const notWhole = stateIsWhole ? "" : " state-not-whole";
+  const stateText = isStateIntact ? "" : " state-not-whole";
   const repairs = repairUntil === undefined ? "" : ` repairs until=${describeId(repairUntil)}`;
   const transfers = transferee === undefined ? "" : ` transfers to ${nameOf(transferee)}`;
   return [
-    `${role} term=${term} vote=${nameOf(vote)} leader=${nameOf(leader)} last=${describeId(last)} durable=${durable} commit=${commit} applied=${applied}${notWhole}${repairs}${transfers}`,
+    `${role} term=${term} vote=${nameOf(vote)} leader=${nameOf(leader)} last=${describeId(last)} durable=${durable} commit=${commit} applied=${applied}${stateText}${repairs}${transfers}`,
     ...status.peers.map(
       ({ member, state, match, next, paused, inflight }) =>
         `  ${nameOf(member)} ${state} match=${match} next=${next} inflight=${inflight}${paused ? " paused" : ""}`,

@@ -55,27 +55,27 @@ export class InteractionEnvironment {
       case "tick":
         return this.#repeat(command, (member) => member.step({ kind: "tick" }));
       case "campaign":
-        return this.#campaign(this.#one(command));
+        return this.#campaign(this.#firstMember(command));
       case "propose":
         return this.#propose(command);
       case "change":
         return this.#change(command);
       case "transfer": {
         const to = this.#id(command.positional[1]);
-        return this.#one(command).step({ kind: "transfer-leadership", id: this.#nextProposal++, to });
+        return this.#firstMember(command).step({ kind: "transfer-leadership", id: this.#nextProposal++, to });
       }
       case "timeout-now": {
         const [from, to] = command.positional;
-        const message = { kind: "timeout-now", term: this.#number(command, "term", 0) as Term } as const;
-        return this.#arrive({ from: this.#id(from), to: this.#id(to), incarnation: 1, message });
+        const message = { kind: "timeout-now", term: this.#numberOption(command, "term", 0) as Term } as const;
+        return this.#deliver({ from: this.#id(from), to: this.#id(to), incarnation: 1, message });
       }
       case "configuration":
-        return this.#each(command).forEach((member) => {
+        return this.#namedMembers(command).forEach((member) => {
           const { configuration } = member.raft.status();
-          this.#say(`${nameOf(member.id)} ${describeConfiguration(configuration)}`);
+          this.#print(`${nameOf(member.id)} ${describeConfiguration(configuration)}`);
         });
       case "read":
-        return this.#one(command).step(
+        return this.#firstMember(command).step(
           ...command.positional.slice(1).map((id) => ({ kind: "read-index", id: Number(id) }) as const),
         );
       case "persist":
@@ -85,7 +85,7 @@ export class InteractionEnvironment {
       case "fetched":
         return this.#repeat(command, (member) => void member.completeFetch());
       case "sync-state":
-        return this.#each(command).forEach((member) => member.syncState());
+        return this.#namedMembers(command).forEach((member) => member.syncState());
       case "snapshot-work":
         return this.#repeat(
           command,
@@ -93,66 +93,66 @@ export class InteractionEnvironment {
         );
       case "snapshot-closed": {
         const to = this.#member(command.positional[1]).id;
-        return this.#one(command).step({
+        return this.#firstMember(command).step({
           kind: "snapshot-closed",
           to,
-          transfer: this.#number(command, "transfer", 0),
+          transfer: this.#numberOption(command, "transfer", 0),
         });
       }
       case "deliver":
-        return this.#take(command).forEach((message) => this.#arrive(message));
+        return this.#take(command).forEach((message) => this.#deliver(message));
       case "repeat":
-        return this.#matching(command).forEach((message) => this.#arrive(message));
+        return this.#matching(command).forEach((message) => this.#deliver(message));
       case "drop":
         return this.#take(command).forEach((message) => {
-          this.#say(
+          this.#print(
             `dropped ${nameOf(message.from)} -> ${nameOf(message.to)} ${describeMessage(message.message)}`,
           );
         });
       case "network":
         return this.#network.forEach((message) => {
-          this.#say(`${nameOf(message.from)} -> ${nameOf(message.to)} ${describeMessage(message.message)}`);
+          this.#print(`${nameOf(message.from)} -> ${nameOf(message.to)} ${describeMessage(message.message)}`);
         });
       case "stabilize":
         return this.#stabilize(command);
       case "unreachable": {
         const member = this.#member(command.positional[1]).id;
-        return this.#one(command).step({ kind: "unreachable", member });
+        return this.#firstMember(command).step({ kind: "unreachable", member });
       }
       case "leader-lost": {
         const [, leader] = command.positional;
-        const member = this.#one(command);
-        const term = this.#number(command, "term", member.raft.status().term) as Term;
+        const member = this.#firstMember(command);
+        const term = this.#numberOption(command, "term", member.raft.status().term) as Term;
         return member.step({ kind: "leader-lost", leader: this.#id(leader), term });
       }
       case "campaign-now": {
-        const member = this.#one(command);
-        const term = this.#number(command, "term", member.raft.status().term) as Term;
+        const member = this.#firstMember(command);
+        const term = this.#numberOption(command, "term", member.raft.status().term) as Term;
         return member.step({ kind: "campaign", term });
       }
       case "raft-log":
-        return this.#each(command).forEach((member) => {
-          this.#say(`${nameOf(member.id)} on disk ${describeEntries(member.disk.entries)}`);
+        return this.#namedMembers(command).forEach((member) => {
+          this.#print(`${nameOf(member.id)} on disk ${describeEntries(member.disk.entries)}`);
         });
       case "status":
-        return this.#each(command).forEach((member) => {
-          const [first, ...rest] = describeStatus(member.raft.status());
-          this.#say(`${nameOf(member.id)} ${first}`, ...rest);
+        return this.#namedMembers(command).forEach((member) => {
+          const [first, ...peerLines] = describeStatus(member.raft.status());
+          this.#print(`${nameOf(member.id)} ${first}`, ...peerLines);
         });
       case "crash": {
         const applied = command.options.get("applied");
-        const member = this.#one(command);
+        const member = this.#firstMember(command);
         return applied === undefined ? member.crash() : member.crash(Number(applied) as LogIndex);
       }
       case "lose-replacement":
-        return void this.#one(command).disk.loseReplacement();
+        return void this.#firstMember(command).disk.loseReplacement();
       case "lose":
-        return this.#one(command).disk.lose(
-          this.#number(command, "count", 1),
+        return this.#firstMember(command).disk.lose(
+          this.#numberOption(command, "count", 1),
           command.options.get("noticed") !== "no",
         );
       case "restart":
-        return this.#restart(this.#one(command));
+        return this.#restart(this.#firstMember(command));
       default:
         throw new RangeError("no such command");
     }
@@ -160,19 +160,19 @@ export class InteractionEnvironment {
 
   #addNodes(command: TranscriptCommand): void {
     const count = Number(command.positional[0]);
-    const learnerCount = this.#number(command, "learners", 0);
-    const all = Array.from({ length: count }, (_, at) => BigInt(at + 1) as MemberId);
-    const founders = count - this.#number(command, "joining", 0);
+    const learnerCount = this.#numberOption(command, "learners", 0);
+    const all = Array.from({ length: count }, (_, index) => BigInt(index + 1) as MemberId);
+    const initialMemberCount = count - this.#numberOption(command, "joining", 0);
     const configuration = {
-      incoming: all.slice(0, founders - learnerCount),
+      incoming: all.slice(0, initialMemberCount - learnerCount),
       outgoing: [],
-      learners: all.slice(founders - learnerCount, founders),
+      learners: all.slice(initialMemberCount - learnerCount, initialMemberCount),
     };
-    const changed = Object.entries(OPTION_NAMES).flatMap(([word, name]) => {
-      const value = command.options.get(word);
+    const overrides = Object.entries(OPTION_NAMES).flatMap(([optionName, name]) => {
+      const value = command.options.get(optionName);
       return value === undefined ? [] : [[name, Number(value)]];
     });
-    const limits = Object.fromEntries(changed) as Partial<RaftOptions>;
+    const limits = Object.fromEntries(overrides) as Partial<RaftOptions>;
     for (const memberId of all) {
       const member = new SimulatedMember(
         {
@@ -180,12 +180,12 @@ export class InteractionEnvironment {
           ...limits,
           memberId,
           configuration,
-          tailMax: this.#number(command, "tail", 1000),
+          tailMax: this.#numberOption(command, "tail", 1000),
         },
         {
           prng: { next: () => 2 + Number(memberId) },
           observe: (effect) => {
-            this.#say(...describeEffect(nameOf(memberId), effect));
+            this.#print(...describeEffect(nameOf(memberId), effect));
             if (effect.kind !== "send") return;
             const { incarnation } = member.disk;
             for (const envelope of effect.envelopes)
@@ -212,8 +212,8 @@ export class InteractionEnvironment {
   }
 
   #propose(command: TranscriptCommand): void {
-    const member = this.#one(command);
-    const expectedTerm = this.#number(command, "term", member.raft.status().term) as Term;
+    const member = this.#firstMember(command);
+    const expectedTerm = this.#numberOption(command, "term", member.raft.status().term) as Term;
     member.step(
       ...command.positional.slice(1).map((text) => {
         const [, letter, count] = /^(.)\*(\d+)$/.exec(text) ?? [];
@@ -226,27 +226,27 @@ export class InteractionEnvironment {
   /** Handles `change n1 replace n1 n4`. Members have the same names as in the rest of the transcript. */
   #change(command: TranscriptCommand): void {
     const [, kind, ...names] = command.positional;
-    const member = this.#one(command);
-    const expectedTerm = this.#number(command, "term", member.raft.status().term) as Term;
+    const member = this.#firstMember(command);
+    const expectedTerm = this.#numberOption(command, "term", member.raft.status().term) as Term;
     const data = utf8([kind, ...names.map((name) => name.slice(1))].join(" "));
     member.step({ kind: "propose-configuration", id: this.#nextProposal++, expectedTerm, data });
   }
 
   #restart(member: SimulatedMember): void {
     member.start();
-    this.#say(`${nameOf(member.id)} incarnation=${member.disk.incarnation}`);
+    this.#print(`${nameOf(member.id)} incarnation=${member.disk.incarnation}`);
   }
 
   /** Delivers all messages and completes all writes among the named members (or all members) until nothing is left. */
   #stabilize(command: TranscriptCommand): void {
-    const members = command.positional.length === 0 ? [...this.#members.values()] : this.#each(command);
+    const members = command.positional.length === 0 ? [...this.#members.values()] : this.#namedMembers(command);
     const ids = new Set(members.filter((member) => member.running).map((member) => member.id));
     let busy = true;
     while (busy) {
       busy = false;
       const messages = this.#network.filter(({ from, to }) => ids.has(from) && ids.has(to));
       this.#network = this.#network.filter((message) => !messages.includes(message));
-      for (const message of messages) this.#arrive(message);
+      for (const message of messages) this.#deliver(message);
       busy ||= messages.length > 0;
       for (const member of members) {
         if (!member.running) continue;
@@ -261,7 +261,7 @@ export class InteractionEnvironment {
     }
   }
 
-  #arrive({ from, to, incarnation, message }: InTransit): void {
+  #deliver({ from, to, incarnation, message }: InTransit): void {
     const receiver = this.#member(nameOf(to));
     if (receiver.running) receiver.step({ kind: "receive", from, incarnation, message });
   }
@@ -279,7 +279,7 @@ export class InteractionEnvironment {
           (to?.includes(nameOf(message.to)) ?? true) &&
           (kind?.includes(message.message.kind) ?? true),
       )
-      .slice(0, this.#number(command, "count", Infinity));
+      .slice(0, this.#numberOption(command, "count", Infinity));
   }
 
   #take(command: TranscriptCommand): InTransit[] {
@@ -289,12 +289,12 @@ export class InteractionEnvironment {
   }
 
   #repeat(command: TranscriptCommand, act: (member: SimulatedMember) => void): void {
-    const count = this.#number(command, "count", 1);
-    for (const member of this.#each(command)) for (let done = 0; done < count; done += 1) act(member);
+    const count = this.#numberOption(command, "count", 1);
+    for (const member of this.#namedMembers(command)) for (let done = 0; done < count; done += 1) act(member);
   }
 
-  #number(command: TranscriptCommand, key: string, otherwise: number): number {
-    return Number(command.options.get(key) ?? otherwise);
+  #numberOption(command: TranscriptCommand, key: string, fallback: number): number {
+    return Number(command.options.get(key) ?? fallback);
   }
 
   /** Returns the id for a name like "n1", also if there is no such member. */
@@ -302,11 +302,11 @@ export class InteractionEnvironment {
     return parseHexId((name ?? "").slice(1)) as MemberId;
   }
 
-  #one(command: TranscriptCommand): SimulatedMember {
+  #firstMember(command: TranscriptCommand): SimulatedMember {
     return this.#member(command.positional[0]);
   }
 
-  #each(command: TranscriptCommand): SimulatedMember[] {
+  #namedMembers(command: TranscriptCommand): SimulatedMember[] {
     return command.positional.map((name) => this.#member(name));
   }
 
@@ -316,7 +316,7 @@ export class InteractionEnvironment {
     return member;
   }
 
-  #say(...lines: (string | undefined)[]): void {
+  #print(...lines: (string | undefined)[]): void {
     for (const line of lines) if (line !== undefined) this.#output.push(line);
   }
 }

@@ -7,17 +7,17 @@ import { Persistence } from "../src/persistence";
 import type { RaftStart } from "../src/start";
 import type { Entry, EntryId, LogIndex, Term } from "../src/types";
 
-/** Returns a log with entries of the given terms. Another `mark` gives other data, so another history. */
-export function logOf(terms: readonly number[], mark = "x"): Entry[] {
+/** Returns a log with entries of the given terms. Another `prefix` gives other data, so another history. */
+export function logOf(terms: readonly number[], prefix = "x"): Entry[] {
   const entries: Entry[] = [];
-  terms.forEach((term, at) => {
-    const bare = {
+  terms.forEach((term, position) => {
+    const entry = {
       term: term as Term,
-      index: (at + 1) as LogIndex,
+      index: (position + 1) as LogIndex,
       type: "command" as const,
-      data: utf8(`${mark}${at + 1}@${term}`),
+      data: utf8(`${prefix}${position + 1}@${term}`),
     };
-    entries.push({ ...bare, chain: crcChainHash(entries[at - 1]?.chain ?? 0, bare) });
+    entries.push({ ...entry, chain: crcChainHash(entries[position - 1]?.chain ?? 0, entry) });
   });
   return entries;
 }
@@ -32,21 +32,21 @@ export function append(
   log: readonly Entry[],
   previous: number,
   to: number,
-  facts: { term: number; commit: number },
+  leader: { term: number; commit: number },
 ): AppendMessage {
   return {
     kind: "append",
-    term: facts.term as Term,
+    term: leader.term as Term,
     round: 0,
     previous: idAt(log, previous),
     previousChain: log[previous - 1]?.chain ?? 0,
     entries: log.slice(previous, to),
-    commit: facts.commit as LogIndex,
+    commit: leader.commit as LogIndex,
   };
 }
 
 /** Returns a log with these entries, of which memory has only those after `cachedAfter`. */
-export function raftLogOf(entries: readonly Entry[], { commit = 0, cachedAfter = 0, ...more } = {}): RaftLog {
+export function raftLogOf(entries: readonly Entry[], { commit = 0, cachedAfter = 0, ...overrides } = {}): RaftLog {
   const hardState = { term: 9 as Term, vote: undefined, commit: commit as LogIndex };
   const start: RaftStart = {
     hardState,
@@ -55,8 +55,8 @@ export function raftLogOf(entries: readonly Entry[], { commit = 0, cachedAfter =
     compacted: idAt([], 0),
     compactedChain: 0,
     tail: entries.slice(cachedAfter),
-    termRuns: entries.filter(({ term }, at) => term !== entries[at - 1]?.term),
-    ...more,
+    termRuns: entries.filter(({ term }, position) => term !== entries[position - 1]?.term),
+    ...overrides,
   };
   const persistence = new Persistence(entries.length as LogIndex, hardState);
   return new RaftLog({ cacheBytesMax: 0, fetchBytesMax: 1000 }, start, { persistence });

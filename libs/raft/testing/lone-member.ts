@@ -39,7 +39,7 @@ export const at = (index: number): LogIndex => index as LogIndex;
 
 /**
  * Member 1 alone: the test plays the other members. Its disk and state machine complete everything at once, unless
- * `holdsWrites` or `holdsApplies` is set. Its effects are kept until the test takes them.
+ * `defersWrites` or `defersApplies` is set. Its effects are kept until the test takes them.
  */
 export class LoneMember {
   readonly raft: Raft;
@@ -89,7 +89,7 @@ export class LoneMember {
       },
       { prng: seededPrng(options.seed ?? 1), chainHash: crcChainHash },
     );
-    this.#turn();
+    this.#runEffects();
   }
 
   get status(): RaftStatus {
@@ -98,7 +98,7 @@ export class LoneMember {
 
   step(...inputs: readonly RaftInput[]): void {
     for (const input of inputs) this.raft.step(input);
-    this.#turn();
+    this.#runEffects();
   }
 
   tick(count = 1): void {
@@ -154,8 +154,8 @@ export class LoneMember {
   }
 
   preVote(from: number, granted: boolean): void {
-    const { term: now } = this.status;
-    this.receive(from, { kind: "pre-vote-response", term: term(now + 1), granted, committed: undefined });
+    const { term: currentTerm } = this.status;
+    this.receive(from, { kind: "pre-vote-response", term: term(currentTerm + 1), granted, committed: undefined });
   }
 
   acknowledge(from: number, match: number, round = 0): void {
@@ -197,7 +197,7 @@ export class LoneMember {
     return this.did("send").flatMap(({ envelopes }) => envelopes);
   }
 
-  #turn(): void {
+  #runEffects(): void {
     for (const effect of this.raft.takeEffects()) {
       this.#effects.push(effect);
       if (effect.kind === "persist") this.#writes.push(effect.id);

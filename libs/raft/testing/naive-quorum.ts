@@ -9,11 +9,11 @@ export function isQuorum(
   members: readonly MemberId[],
   claims?: Claims<MemberId>,
 ): boolean {
-  const isThere = (id: MemberId): boolean => members.includes(id);
-  const decides = (voters: readonly MemberId[], object = ""): boolean =>
+  const isPresent = (id: MemberId): boolean => members.includes(id);
+  const decides = (voters: readonly MemberId[], witnessKey = ""): boolean =>
     voters.length === 0 ||
-    voters.filter(isThere).length * 2 > voters.length ||
-    claims?.get(object)?.every(isThere) === true;
+    voters.filter(isPresent).length * 2 > voters.length ||
+    claims?.get(witnessKey)?.every(isPresent) === true;
   const { incoming, incomingObject, outgoing, outgoingObject } = configuration;
   return decides(incoming, incomingObject) && decides(outgoing, outgoingObject);
 }
@@ -24,7 +24,7 @@ export function isQuorum(
 export function quorumsMeet(a: Configuration, b: Configuration, claims?: Claims<MemberId>): boolean {
   const all = [...new Set([...a.incoming, ...a.outgoing, ...b.incoming, ...b.outgoing])];
   for (let set = 0; set < 2 ** all.length; set += 1) {
-    const inside = all.filter((_, at) => (set >> at) & 1);
+    const inside = all.filter((_, bit) => (set >> bit) & 1);
     const outside = all.filter((id) => !inside.includes(id));
     if (isQuorum(a, inside, claims) && isQuorum(b, outside, claims)) return false;
   }

@@ -49,12 +49,16 @@ export class SafetyChecker {
   readonly #readFloors = new Map<number, LogIndex>();
   #newest: { readonly index: LogIndex; readonly configuration: Configuration };
 
-  /** @param claims What the witness's store has ever held, whether or not a member knows it. */
+  /**
+   * Creates a checker.
+   *
+   * @param claims All claims that the witness's store has ever held, whether or not a member knows them.
+   */
   constructor(
-    founding: Configuration,
+    initialConfiguration: Configuration,
     private readonly claims?: Claims<MemberId>,
   ) {
-    this.#newest = { index: 0 as LogIndex, configuration: founding };
+    this.#newest = { index: 0 as LogIndex, configuration: initialConfiguration };
   }
 
   /** The newest configuration that any member has applied, and the index of its entry. */
@@ -81,18 +85,18 @@ export class SafetyChecker {
     return this.#committed.slice(0, index).map(({ entry }) => entry);
   }
 
-  breach(rule: Rule, facts: string): void {
-    this.breaches.push({ rule, facts });
+  breach(rule: Rule, details: string): void {
+    this.breaches.push({ rule, facts: details });
   }
 
-  /** A member starts with the contents of its disk. */
+  /** Records that a member starts with the contents of its disk. */
   started(member: SimulatedMember): void {
     this.#logs.set(member.id, [...this.#committedUpTo(member.disk.compacted.index), ...member.disk.entries]);
     this.#applied.set(member.id, member.disk.applied);
     this.#leading.delete(member.id);
   }
 
-  /** A held member is about to get the entries after its applied index once more. */
+  /** Records that a blocked member is about to get the entries after its applied index once more. */
   resumes(member: SimulatedMember): void {
     this.#applied.set(member.id, member.disk.applied);
   }
@@ -105,60 +109,64 @@ export class SafetyChecker {
     this.#refused.add(data);
   }
 
-  /** @param effects All effects of one turn of `member`. `status` is its status after that turn. */
+  /**
+   * Checks all effects of one turn of `member`. `status` is its status after that turn.
+   *
+   * @param effects All effects of one turn of `member`. `status` is its status after that turn.
+   */
   observed(
     member: SimulatedMember,
     status: RaftStatus,
     effects: readonly RaftEffect[],
     members: readonly SimulatedMember[],
   ): void {
-    const led = this.#leading.get(member.id);
+    const ledTerm = this.#leading.get(member.id);
     const { configurationIndex: index, configuration } = member.disk;
     if (index > this.#newest.index) this.#newest = { index, configuration };
     for (const effect of effects) {
       if (effect.kind === "persist") {
-        const ledThroughout = status.role === "leader" && led === status.term;
+        const ledThroughout = status.role === "leader" && ledTerm === status.term;
         if (effect.truncateFrom !== undefined && ledThroughout) {
           this.breach("leader append-only", `${nameOf(member.id)} truncates from ${effect.truncateFrom}`);
         }
         if (effect.restart !== undefined && !effect.restart.keepsEntries)
           this.#logs.set(member.id, this.#committedUpTo(effect.restart.snapshot.index));
-        this.#persist(member.id, effect.truncateFrom, effect.entries);
+        this.#checkPersist(member.id, effect.truncateFrom, effect.entries);
       } else if (effect.kind === "install-snapshot") {
         this.#applied.set(member.id, effect.index);
       } else if (effect.kind === "apply") {
-        effect.entries.forEach((entry) => this.#apply(member.id, entry));
-        this.#settled(member, effect.entries.at(-1)!.index, "applies");
+        effect.entries.forEach((entry) => this.#checkApply(member.id, entry));
+        this.#checkChangesSettled(member, effect.entries.at(-1)!.index, "applies");
       } else if (effect.kind === "send") {
-        effect.envelopes.forEach((envelope) => this.#sent(member, envelope));
+        effect.envelopes.forEach((envelope) => this.#checkSend(member, envelope));
       } else if (effect.kind === "read-ready") {
-        effect.ids.forEach((id) => this.#readReady(id, effect.index));
+        effect.ids.forEach((id) => this.#checkRead(id, effect.index));
       }
     }
-    if (status.role !== "follower") this.#countsVotes(member.id, status);
+    if (status.role !== "follower") this.#checkKnowsVoters(member.id, status);
     if (status.role !== "leader") {
-      this.#taken(member.id, status.commit);
+      this.#checkFollowerCommit(member.id, status.commit);
       this.#leading.delete(member.id);
       return;
     }
-    if (led !== status.term) this.#elected(member.id, status, members);
+    if (ledTerm !== status.term) this.#checkElection(member.id, status, members);
     this.#leading.set(member.id, status.term);
     for (let index = this.committedIndex + 1; index <= status.commit; index += 1) {
-      this.#commit(member.id, status, index as LogIndex, members);
+      this.#checkCommit(member.id, status, index as LogIndex, members);
     }
-    const changes = effects.some(
+    const appendsChange = effects.some(
       (effect) =>
         effect.kind === "persist" &&
         effect.entries.some(({ type, term }) => type === "configuration" && term === status.term),
     );
-    if (changes) this.#changed(member.id, status);
+    if (appendsChange) this.#checkConfigurationChange(member.id, status);
   }
 
   /**
-   * Each configuration entry in a log may be in effect elsewhere. Voters that are two entries behind may elect a second
-   * leader, but only after a cut at the right moment, which few runs have.
+   * Checks that a candidate or leader is at most one change behind. Each configuration entry in a log may be in effect elsewhere. Voters that are two entries behind may elect a second
+   * leader, but only after a partition at the right moment, which few runs have.
    */
-  #countsVotes(member: MemberId, { role, applied }: RaftStatus): void {
+  #checkKnowsVoters(member: MemberId, { role, applied }: RaftStatus): void {
     const ahead = this.logOf(member)
       .slice(applied)
       .filter(({ type }) => type === "configuration");
@@ -169,10 +177,10 @@ export class SafetyChecker {
       );
   }
 
-  #elected(member: MemberId, { term, configuration }: RaftStatus, members: readonly SimulatedMember[]): void {
-    const isFor = ({ disk: { hardState } }: SimulatedMember): boolean =>
+  #checkElection(member: MemberId, { term, configuration }: RaftStatus, members: readonly SimulatedMember[]): void {
+    const hasVotedFor = ({ disk: { hardState } }: SimulatedMember): boolean =>
       hardState.term > term || (hardState.term === term && hardState.vote === member);
-    const voters = members.filter(isFor).map(({ id }) => id);
+    const voters = members.filter(hasVotedFor).map(({ id }) => id);
     if (!isQuorum(configuration, voters, this.claims))
       this.breach(
         "election safety",
@@ -190,14 +198,14 @@ export class SafetyChecker {
     }
     this.#leaders.set(term, member);
     const log = this.logOf(member);
-    this.#committed.forEach((committed, at) => {
-      if (committed.term < term && log[at]?.chain !== committed.entry.chain) {
-        this.breach("leader completeness", `${nameOf(member)} leads term ${term} without entry ${at + 1}`);
+    this.#committed.forEach((committed, position) => {
+      if (committed.term < term && log[position]?.chain !== committed.entry.chain) {
+        this.breach("leader completeness", `${nameOf(member)} leads term ${term} without entry ${position + 1}`);
       }
     });
   }
 
-  #persist(member: MemberId, truncateFrom: LogIndex | undefined, entries: readonly Entry[]): void {
+  #checkPersist(member: MemberId, truncateFrom: LogIndex | undefined, entries: readonly Entry[]): void {
     const log = this.#logs.get(member)!;
     if (truncateFrom !== undefined) {
       for (
@@ -223,7 +231,7 @@ export class SafetyChecker {
   }
 
   /** Counts majorities itself, to find mistakes in the core's counting. */
-  #commit(
+  #checkCommit(
     member: MemberId,
     { term, configuration }: RaftStatus,
     index: LogIndex,
@@ -237,7 +245,7 @@ export class SafetyChecker {
   }
 
   /** A member that isn't the leader may only commit entries that a leader has committed, and must hold them. */
-  #taken(member: MemberId, commit: LogIndex): void {
+  #checkFollowerCommit(member: MemberId, commit: LogIndex): void {
     if (commit === this.#commits.get(member)) return;
     this.#commits.set(member, commit);
     if (commit > 0 && this.logOf(member)[commit - 1]?.chain !== this.#committed[commit - 1]?.entry.chain)
@@ -247,7 +255,7 @@ export class SafetyChecker {
   /**
    * A leader may change the membership only after it has committed an entry in its term and applied the change before.
    */
-  #changed(member: MemberId, { term, applied }: RaftStatus): void {
+  #checkConfigurationChange(member: MemberId, { term, applied }: RaftStatus): void {
     if (!this.#committed.some(({ entry }) => entry.term === term)) {
       this.breach("one change at a time", `${nameOf(member)} changes before a commit in term ${term}`);
     }
@@ -259,7 +267,7 @@ export class SafetyChecker {
     }
   }
 
-  #apply(member: MemberId, entry: Entry): void {
+  #checkApply(member: MemberId, entry: Entry): void {
     const expected = this.#applied.get(member)! + 1;
     if (entry.index !== expected) {
       this.breach("state machine safety", `${nameOf(member)} applies ${entry.index}, not ${expected}`);
@@ -271,32 +279,32 @@ export class SafetyChecker {
     }
   }
 
-  #sent(member: SimulatedMember, envelope: Envelope): void {
+  #checkSend(member: SimulatedMember, envelope: Envelope): void {
     const { id, disk } = member;
     const { message } = envelope;
     if (!isBackedBy(disk, id, envelope))
       this.breach("revealed is durable", `${nameOf(id)} sends ${describeMessage(message)}`);
     if (message.kind === "append" || message.kind === "heartbeat")
-      this.#settled(member, message.commit, "tells");
+      this.#checkChangesSettled(member, message.commit, "tells");
     else if ((message.kind === "pre-vote" || message.kind === "pre-vote-response") && message.committed)
-      this.#settled(member, message.committed.index, "hints");
+      this.#checkChangesSettled(member, message.committed.index, "hints");
   }
 
   /**
    * No member may act on a configuration change whose commit it could forget in a crash. Changes inside a snapshot are
    * safe, because other members know them for good.
    */
-  #settled({ id, disk, raft }: SimulatedMember, upTo: LogIndex, what: string): void {
+  #checkChangesSettled({ id, disk, raft }: SimulatedMember, upTo: LogIndex, action: string): void {
     if (upTo <= disk.settled) return;
     for (const { index, type } of this.logOf(id).slice(Math.max(disk.settled, raft.status().compacted), upTo))
       if (type === "configuration")
         this.breach(
           "changes are settled",
-          `${nameOf(id)} ${what} ${upTo}, but may forget the commit of ${index}`,
+          `${nameOf(id)} ${action} ${upTo}, but may forget the commit of ${index}`,
         );
   }
 
-  #readReady(id: number, index: LogIndex): void {
+  #checkRead(id: number, index: LogIndex): void {
     const floor = this.#readFloors.get(id)!;
     if (index < floor)
       this.breach("linearizable reads", `read ${id} at ${index}, but ${floor} was committed before`);

@@ -33,11 +33,15 @@ export class SimulatedDisk {
   /** The index of a completely staged snapshot. */
   staged: LogIndex | undefined;
 
-  /** @param founding The configuration before the first entry. */
-  constructor(founding: Configuration) {
+  /**
+   * Creates an empty disk.
+   *
+   * @param initialConfiguration The configuration before the first entry.
+   */
+  constructor(initialConfiguration: Configuration) {
     const index = 0 as LogIndex;
-    this.#compacted = { term: 0 as Term, index, chain: 0, configuration: founding };
-    this.#configurations = [{ index, configuration: founding }];
+    this.#compacted = { term: 0 as Term, index, chain: 0, configuration: initialConfiguration };
+    this.#configurations = [{ index, configuration: initialConfiguration }];
   }
 
   /** The applied configuration, or that of `compacted` if the state ends before the start of the log. */
@@ -82,7 +86,7 @@ export class SimulatedDisk {
    */
   holds(index: LogIndex, chain: number): boolean {
     const isLost = this.#lost.some((entry) => entry.index === index && entry.chain === chain);
-    return isLost || index <= this.#compacted.index || this.#entries[this.#place(index)]?.chain === chain;
+    return isLost || index <= this.#compacted.index || this.#entries[this.#positionOf(index)]?.chain === chain;
   }
 
   /** True if the log has lost entries that it must get back before the member works normally. */
@@ -110,7 +114,7 @@ export class SimulatedDisk {
     if (this.#replaced === undefined) return false;
     const { from, entries, commit } = this.#replaced;
     this.#replaced = undefined;
-    const lost = this.#entries.splice(this.#place(from), Infinity, ...entries);
+    const lost = this.#entries.splice(this.#positionOf(from), Infinity, ...entries);
     this.#hardState = { ...this.#hardState, commit };
     this.#noticeLost(lost);
     return true;
@@ -120,16 +124,16 @@ export class SimulatedDisk {
     if (effect.restart !== undefined) {
       const { snapshot, keepsEntries } = effect.restart;
       this.#replaced = undefined;
-      this.#entries = keepsEntries ? this.#entries.slice(this.#place(snapshot.index) + 1) : [];
+      this.#entries = keepsEntries ? this.#entries.slice(this.#positionOf(snapshot.index) + 1) : [];
       this.#compacted = snapshot;
     }
     const from = effect.truncateFrom;
     if (from !== undefined) {
-      const entries = this.#entries.splice(this.#place(from));
+      const entries = this.#entries.splice(this.#positionOf(from));
       this.#replaced = { from, entries, commit: this.#hardState.commit };
     }
     for (const entry of effect.entries) {
-      invariant(this.#place(entry.index) === this.#entries.length, "a write continues the log on disk", {
+      invariant(this.#positionOf(entry.index) === this.#entries.length, "a write continues the log on disk", {
         index: entry.index,
       });
       this.#entries.push(entry);
@@ -144,21 +148,21 @@ export class SimulatedDisk {
   compact(upTo: LogIndex, configuration: Configuration): void {
     if (upTo <= this.#compacted.index) return; // a newer snapshot has already replaced it
     if (this.#replaced !== undefined && this.#replaced.from <= upTo) this.#replaced = undefined;
-    const { term, index, chain } = this.#entries[this.#place(upTo)]!;
-    this.#entries = this.#entries.slice(this.#place(upTo) + 1);
+    const { term, index, chain } = this.#entries[this.#positionOf(upTo)]!;
+    this.#entries = this.#entries.slice(this.#positionOf(upTo) + 1);
     this.#compacted = { term, index, chain, configuration };
   }
 
   read(from: LogIndex, to: LogIndex, bytesMax: number): Entry[] {
-    const found: Entry[] = [];
+    const entries: Entry[] = [];
     let bytes = 0;
-    if (from <= this.#compacted.index) return found;
-    for (const entry of this.#entries.slice(this.#place(from), this.#place(to) + 1)) {
+    if (from <= this.#compacted.index) return entries;
+    for (const entry of this.#entries.slice(this.#positionOf(from), this.#positionOf(to) + 1)) {
       bytes += entry.data.length;
-      if (bytes > bytesMax && found.length > 0) break;
-      found.push(entry);
+      if (bytes > bytesMax && entries.length > 0) break;
+      entries.push(entry);
     }
-    return found;
+    return entries;
   }
 
   apply(entries: readonly Entry[]): void {
@@ -178,18 +182,26 @@ export class SimulatedDisk {
     this.staged = undefined;
   }
 
-  /** @param applied The index up to which the state machine keeps its state. */
+  /**
+   * Drops what a crash loses.
+   *
+   * @param applied The index up to which the state machine keeps its state.
+   */
   crash(applied: LogIndex): void {
     // Once the log starts after a staged snapshot, the snapshot is the state, even if the crash came before it was
     // installed.
     if (this.staged === this.#compacted.index) return this.install();
     this.staged = undefined;
     this.#applied = applied;
-    const isWhole = applied >= this.#compacted.index;
-    this.#configurations = this.#configurations.filter(({ index }) => isWhole && index <= applied);
+    const isStateIntact = applied >= this.#compacted.index;
+    this.#configurations = this.#configurations.filter(({ index }) => isStateIntact && index <= applied);
   }
 
-  /** @param tailMax The number of newest entries to load at once. */
+  /**
+   * Returns the state from which the member starts.
+   *
+   * @param tailMax The number of newest entries to load at once.
+   */
   start(tailMax: number): RaftStart {
     const { term, index, chain } = this.#compacted;
     const termRuns: EntryId[] = [];
@@ -228,7 +240,7 @@ export class SimulatedDisk {
     }
   }
 
-  #place(index: LogIndex): number {
+  #positionOf(index: LogIndex): number {
     return index - this.#compacted.index - 1;
   }
 }

@@ -41,9 +41,9 @@ export class SimulatedMember {
   readonly #options: SimulatedMemberOptions;
   readonly #dependencies: SimulatedMemberDependencies;
   #raft: Raft | undefined;
-  /** The first entry that the state machine can't apply. A restart doesn't cure that, but a snapshot does. */
+  /** The first entry that the state machine can't apply. A restart doesn't fix that, but a snapshot does. */
   #failsFrom = Infinity;
-  /** While the member is held: the configuration entries that it has read beyond its applied index. */
+  /** While the member is blocked: the number of configuration entries that it has read beyond its applied index. */
   #changesRead: number | undefined;
 
   constructor(options: SimulatedMemberOptions, dependencies: SimulatedMemberDependencies) {
@@ -62,12 +62,12 @@ export class SimulatedMember {
     return this.#raft;
   }
 
-  /** True if it waits at an entry that it can't apply. */
+  /** True if the member waits at an entry that it can't apply. */
   get isHeld(): boolean {
     return this.#changesRead !== undefined;
   }
 
-  /** The state machine applies nothing beyond what it has now, until `cure`. */
+  /** Makes the state machine apply nothing beyond what it has now, until `unblock`. */
   failNextEntry(): void {
     this.#failsFrom = Math.min(this.#failsFrom, this.disk.applied + 1);
   }
@@ -145,7 +145,11 @@ export class SimulatedMember {
     return [this.writes, this.applies, this.fetches, this.snapshotWork].some(({ size }) => size > 0);
   }
 
-  /** @returns False if no write is outstanding. */
+  /**
+   * Completes the oldest outstanding write.
+   *
+   * @returns False if there is none.
+   */
   completeWrite(): boolean {
     const write = this.writes.shift();
     if (write === undefined) return false;
@@ -154,7 +158,11 @@ export class SimulatedMember {
     return true;
   }
 
-  /** @returns False if no batch is outstanding. */
+  /**
+   * Applies the oldest outstanding batch.
+   *
+   * @returns False if there is none.
+   */
   completeApply(): boolean {
     const entries = this.applies.shift();
     if (entries === undefined) return false;
@@ -168,7 +176,11 @@ export class SimulatedMember {
     return true;
   }
 
-  /** @returns False if no fetch is outstanding. */
+  /**
+   * Completes the oldest outstanding fetch.
+   *
+   * @returns False if there is none.
+   */
   completeFetch(): boolean {
     const fetch = this.fetches.shift();
     if (fetch === undefined) return false;
@@ -202,8 +214,8 @@ export class SimulatedMember {
         const { to, transfer } = work;
         const { applied: index, configuration } = this.disk;
         this.#views.set(to, transfer);
-        const at = { index, term: this.#termOfApplied(), configuration };
-        this.step({ kind: "snapshot-opened", to, transfer, at });
+        const view = { index, term: this.#termOfApplied(), configuration };
+        this.step({ kind: "snapshot-opened", to, transfer, at: view });
         return true;
       }
       case "fetch-snapshot": {

@@ -29,10 +29,10 @@ export class TimedCluster {
   headStartTicks: number | undefined;
   isCut: (from: number, to: number) => boolean = () => false;
   #now = 0;
-  readonly #due: { readonly at: number; readonly to: number; readonly input: () => RaftInput }[] = [];
+  readonly #scheduled: { readonly at: number; readonly to: number; readonly input: () => RaftInput }[] = [];
 
   constructor(voters: number, seed = 1) {
-    const ids = Array.from({ length: voters + 1 }, (_, at) => idOf(at + 1));
+    const ids = Array.from({ length: voters + 1 }, (_, index) => idOf(index + 1));
     const configuration = {
       incoming: ids.slice(0, -1),
       outgoing: [],
@@ -77,7 +77,11 @@ export class TimedCluster {
     this.step(leader, { kind: "propose-configuration", id: 1, expectedTerm: this.status(leader).term, data });
   }
 
-  /** Proposes a write. @returns True if it is committed at once. */
+  /**
+   * Proposes a write.
+   *
+   * @returns True if it is committed at once.
+   */
   writes(number: number): boolean {
     const { term, last } = this.status(number);
     this.step(number, { kind: "propose", id: 1, expectedTerm: term, data: utf8("write") });
@@ -92,37 +96,41 @@ export class TimedCluster {
     }
   }
 
-  /** @returns `Infinity` if it never happens. */
-  ticksUntil(happens: () => boolean): number {
+  /**
+   * Advances time until a condition holds, and returns the ticks that this took, or `Infinity` if it never does.
+   *
+   * @returns `Infinity` if it never happens.
+   */
+  ticksUntil(condition: () => boolean): number {
     for (let ticks = 0; ticks < TICKS_MAX; ticks += 1) {
-      if (happens()) return ticks;
+      if (condition()) return ticks;
       this.advance(1);
     }
     return Infinity;
   }
 
   #perform(from: number, effect: RaftEffect): void {
-    if (effect.kind === "ask-witness") return this.#ask(from, effect);
+    if (effect.kind === "ask-witness") return this.#requestWitness(from, effect);
     if (effect.kind !== "send") return;
     const { id, disk } = this.member(from);
     for (const { to, message } of effect.envelopes) {
       const input = { kind: "receive", from: id, incarnation: disk.incarnation, message } as const;
       if (!this.isCut(from, Number(to)))
-        this.#due.push({ at: this.#now, to: Number(to), input: () => input });
+        this.#scheduled.push({ at: this.#now, to: Number(to), input: () => input });
     }
   }
 
-  #ask(to: number, request: WitnessRequest): void {
+  #requestWitness(to: number, request: WitnessRequest): void {
     this.requests.push(request);
     const failure = { kind: "witness-answered", object: request.object, state: { kind: "unknown" } } as const;
-    if (this.storeTicks === Infinity) this.#due.push({ at: this.#now, to, input: () => failure });
+    if (this.storeTicks === Infinity) this.#scheduled.push({ at: this.#now, to, input: () => failure });
     else {
       const { headStartTicks } = this;
       const input = (): RaftInput => ({
         ...this.store.answer(request),
         ...(headStartTicks !== undefined && { headStartTicks }),
       });
-      this.#due.push({ at: this.#now + this.storeTicks, to, input });
+      this.#scheduled.push({ at: this.#now + this.storeTicks, to, input });
     }
   }
 
@@ -130,9 +138,9 @@ export class TimedCluster {
     for (;;) {
       for (const member of this.members)
         while ((!this.stalled.has(Number(member.id)) && member.completeWrite()) || member.completeApply());
-      const next = this.#due.findIndex(({ at }) => at <= this.#now);
+      const next = this.#scheduled.findIndex(({ at }) => at <= this.#now);
       if (next < 0) return;
-      const due = this.#due.splice(next, 1)[0]!;
+      const due = this.#scheduled.splice(next, 1)[0]!;
       const input = due.input();
       if (this.member(due.to).running) this.member(due.to).step(input);
     }

@@ -5,9 +5,9 @@ import type { MemberId, ObjectState } from "../src/types";
 export type WitnessRequest = Extract<RaftEffect, { kind: "ask-witness" }>;
 export type WitnessAnswer = Extract<RaftInput, { kind: "witness-answered" }>;
 
-/** A store that keeps the promises on which the witness rests. */
+/** An in-memory store with the guarantees on which the witness relies. */
 export class WitnessStore {
-  /** Also those of deleted objects. */
+  /** The claimed half of each object, including deleted objects. */
   readonly claims = new Map<string, readonly MemberId[]>();
   /** The objects that exist, the oldest first. */
   readonly objects = new Set<string>();
@@ -15,25 +15,25 @@ export class WitnessStore {
 
   create(): string {
     this.#created += 1;
-    const object = `o${this.#created}`;
-    this.objects.add(object);
-    return object;
+    const witnessKey = `o${this.#created}`;
+    this.objects.add(witnessKey);
+    return witnessKey;
   }
 
   /** Deletes the objects that were created before this one. */
-  deleteBefore(object: string): void {
+  deleteBefore(witnessKey: string): void {
     for (const other of this.objects)
-      if (Number(other.slice(1)) < Number(object.slice(1))) this.objects.delete(other);
+      if (Number(other.slice(1)) < Number(witnessKey.slice(1))) this.objects.delete(other);
   }
 
-  stateOf(object: string): ObjectState {
-    if (!this.objects.has(object)) return { kind: "missing" };
-    const half = this.claims.get(object);
+  stateOf(witnessKey: string): ObjectState {
+    if (!this.objects.has(witnessKey)) return { kind: "missing" };
+    const half = this.claims.get(witnessKey);
     return half === undefined ? { kind: "open" } : { kind: "claimed", half };
   }
 
-  answer({ object, claim }: WitnessRequest): WitnessAnswer {
-    if (claim !== undefined && this.stateOf(object).kind === "open") this.claims.set(object, claim);
-    return { kind: "witness-answered", object, state: this.stateOf(object) };
+  answer({ object: witnessKey, claim }: WitnessRequest): WitnessAnswer {
+    if (claim !== undefined && this.stateOf(witnessKey).kind === "open") this.claims.set(witnessKey, claim);
+    return { kind: "witness-answered", object: witnessKey, state: this.stateOf(witnessKey) };
   }
 }

@@ -4,8 +4,8 @@ export const OPEN = 1;
 /** The reader is using the database, so it must not be closed. */
 const READING = 2;
 
-const STATE = 0;
-const GENERATION = 1;
+const STATE_INDEX = 0;
+const GENERATION_INDEX = 1;
 
 /** An open database. */
 export interface SharedDatabase {
@@ -20,19 +20,23 @@ export interface SharedDatabase {
  * reader, and the reader checks before each read that the database is open. The threads use shared memory for this.
  */
 export class DatabaseShare {
-  readonly #words: Int32Array<SharedArrayBuffer>;
+  readonly #cells: Int32Array<SharedArrayBuffer>;
   readonly #handle: BigInt64Array<SharedArrayBuffer>;
 
-  /** @param memory The memory of the share in another thread. */
+  /**
+   * Creates a lock, or joins an existing one.
+   *
+   * @param memory The memory of the lock in another thread.
+   */
   constructor(readonly memory = new SharedArrayBuffer(16)) {
-    this.#words = new Int32Array(memory, 0, 2);
+    this.#cells = new Int32Array(memory, 0, 2);
     this.#handle = new BigInt64Array(memory, 8, 1);
   }
 
   open(handle: bigint): void {
     Atomics.store(this.#handle, 0, handle);
-    Atomics.add(this.#words, GENERATION, 1);
-    Atomics.store(this.#words, STATE, OPEN);
+    Atomics.add(this.#cells, GENERATION_INDEX, 1);
+    Atomics.store(this.#cells, STATE_INDEX, OPEN);
   }
 
   /**
@@ -41,28 +45,32 @@ export class DatabaseShare {
    * @param waitMsMax Only for the thread that calls `readerEnded`, because it can't do that while it waits.
    */
   close(waitMsMax = Number.POSITIVE_INFINITY): void {
-    while (Atomics.compareExchange(this.#words, STATE, OPEN, CLOSED) === READING) {
-      if (Atomics.wait(this.#words, STATE, READING, waitMsMax) === "timed-out") return;
+    while (Atomics.compareExchange(this.#cells, STATE_INDEX, OPEN, CLOSED) === READING) {
+      if (Atomics.wait(this.#cells, STATE_INDEX, READING, waitMsMax) === "timed-out") return;
     }
   }
 
   /** Must be called when the reader's thread has ended. It may have been killed within a read. */
   readerEnded(): void {
-    Atomics.compareExchange(this.#words, STATE, READING, OPEN);
-    Atomics.notify(this.#words, STATE);
+    Atomics.compareExchange(this.#cells, STATE_INDEX, READING, OPEN);
+    Atomics.notify(this.#cells, STATE_INDEX);
   }
 
-  /** @returns `undefined` if no database is open. Otherwise `leave` must follow soon. */
+  /**
+   * Takes the lock for one read.
+   *
+   * @returns `undefined` if no database is open. Otherwise `leave` must follow soon.
+   */
   enter(): SharedDatabase | undefined {
-    if (Atomics.compareExchange(this.#words, STATE, OPEN, READING) !== OPEN) return undefined;
+    if (Atomics.compareExchange(this.#cells, STATE_INDEX, OPEN, READING) !== OPEN) return undefined;
     return {
-      generation: Atomics.load(this.#words, GENERATION),
+      generation: Atomics.load(this.#cells, GENERATION_INDEX),
       handle: Atomics.load(this.#handle, 0),
     };
   }
 
   leave(): void {
-    Atomics.store(this.#words, STATE, OPEN);
-    Atomics.notify(this.#words, STATE);
+    Atomics.store(this.#cells, STATE_INDEX, OPEN);
+    Atomics.notify(this.#cells, STATE_INDEX);
   }
 }

@@ -12,7 +12,7 @@ import { processorLevel } from "./portable/processor";
 
 export { compiledEngine };
 
-const CHOICE = "quorate.engine-file";
+const ENGINE_FILE_KEY = "quorate.engine-file";
 /** The root of the checkout or of the package `quorate`, or the directory of the programs in an image. */
 const PROGRAM_FOLDER = __dirname.replace(/(?:\/(?:libs|services)\/[^/]+\/(?:src|dist))?(?:\/threads)?$/, "");
 
@@ -22,14 +22,14 @@ const PROGRAM_FOLDER = __dirname.replace(/(?:\/(?:libs|services)\/[^/]+\/(?:src|
  * @throws {Error} There is none, and none can be compiled.
  */
 export function engineFile(): string {
-  const file = (getEnvironmentData(CHOICE) as string | undefined) ?? chooseFile();
-  setEnvironmentData(CHOICE, file);
+  const file = (getEnvironmentData(ENGINE_FILE_KEY) as string | undefined) ?? chooseFile();
+  setEnvironmentData(ENGINE_FILE_KEY, file);
   return file;
 }
 
 function chooseFile(): string {
   const { platform, arch } = process;
-  if (platform !== "linux") return prebuilt();
+  if (platform !== "linux") return prebuiltEnginePath();
   if (arch !== "x64" && arch !== "arm64") throw new Error(`it needs x86-64 or arm64, and this is ${arch}`);
   // A C library that can't tell the level is too old for every engine, and the loader says so.
   const level = arch === "x64" ? (processorLevel() ?? "avx2") : undefined;
@@ -38,28 +38,28 @@ function chooseFile(): string {
       "the processor is older than x86-64-v2. In a virtual machine, choose the processor type x86-64-v2 or host",
     );
   // This comes first, because an archive has the binding's package too, but without its prebuilt file.
-  if (existsSync(shipped(arch))) return shipped(arch);
-  if (level !== "avx2") return portable(arch);
-  return existsSync(shipped(level)) ? shipped(level) : prebuilt();
+  if (existsSync(shippedEnginePath(arch))) return shippedEnginePath(arch);
+  if (level !== "avx2") return portableEnginePath(arch);
+  return existsSync(shippedEnginePath(level)) ? shippedEnginePath(level) : prebuiltEnginePath();
 }
 
-function shipped(processor: Architecture | "avx2"): string {
+function shippedEnginePath(processor: Architecture | "avx2"): string {
   return join(PROGRAM_FOLDER, `rocksdb-${processor}.node`);
 }
 
-function prebuilt(): string {
+function prebuiltEnginePath(): string {
   if (packageFolder(BINDING.name) !== undefined) return `${BINDING.name}/binding`;
   return join(fetchedBinding(), `prebuilds/${process.platform}-${process.arch}/@nxtedition+rocksdb.node`);
 }
 
-/** An installed package keeps a copy, because its service may run as another user, without a cache. */
-function portable(architecture: Architecture): string {
+/** Returns the path of the portable engine, and compiles it if need be. An installed package keeps a copy, because its service may run as another user, without a cache. */
+function portableEnginePath(architecture: Architecture): string {
   const file = compiledEngine(architecture);
   if (!PROGRAM_FOLDER.includes("/node_modules/")) return file;
   try {
-    const next = `${shipped(architecture)}.${crypto.randomUUID()}`;
-    writeFileSync(next, readFileSync(file), { flush: true });
-    renameSync(next, shipped(architecture));
+    const temporaryPath = `${shippedEnginePath(architecture)}.${crypto.randomUUID()}`;
+    writeFileSync(temporaryPath, readFileSync(file), { flush: true });
+    renameSync(temporaryPath, shippedEnginePath(architecture));
   } catch {
     // The package belongs to another user.
   }

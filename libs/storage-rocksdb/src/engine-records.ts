@@ -29,7 +29,7 @@ const DELETED_TABLE = 6;
 const NEW_TABLE = 103;
 const END_OF_TABLE = 1;
 
-/** The sum of a manifest's edits so far. */
+/** Accumulates a manifest's edits into the state that they describe. */
 export class ManifestReader implements Manifest {
   databaseId: string | undefined;
   nextFile = 0;
@@ -38,42 +38,46 @@ export class ManifestReader implements Manifest {
   readonly tables = new Set<string>();
 
   apply(edit: Buffer): void {
-    let at = 0;
-    const varint = (): number => {
-      const byte = edit[at++] ?? 0;
-      return byte < 0x80 ? byte : byte - 0x80 + 0x80 * varint();
+    let offset = 0;
+    const readVarint = (): number => {
+      const byte = edit[offset++] ?? 0;
+      return byte < 0x80 ? byte : byte - 0x80 + 0x80 * readVarint();
     };
-    const bytes = (): Buffer => {
-      const length = varint();
-      at += length;
-      return edit.subarray(at - length, at);
+    const readBytes = (): Buffer => {
+      const length = readVarint();
+      offset += length;
+      return edit.subarray(offset - length, offset);
     };
-    const table = (): string => {
-      varint(); // level
-      return `${String(varint()).padStart(6, "0")}.sst`;
+    const readTableName = (): string => {
+      readVarint(); // level
+      return `${String(readVarint()).padStart(6, "0")}.sst`;
     };
-    while (at < edit.length) {
-      const tag = varint();
-      if (tag === TAG.databaseId) this.databaseId = bytes().toString("latin1");
-      else if (tag === TAG.comparator) bytes();
-      else if (FIRST_TAGS.includes(tag)) this.#raise(tag, varint());
-      else if (tag === DELETED_TABLE) this.tables.delete(table());
+    while (offset < edit.length) {
+      const tag = readVarint();
+      if (tag === TAG.databaseId) this.databaseId = readBytes().toString("latin1");
+      else if (tag === TAG.comparator) readBytes();
+      else if (FIRST_TAGS.includes(tag)) this.#updateMaximum(tag, readVarint());
+      else if (tag === DELETED_TABLE) this.tables.delete(readTableName());
       else if (tag === NEW_TABLE) {
-        this.tables.add(table());
+        this.tables.add(readTableName());
         // Its size, its first and last key, and its first and last sequence number.
-        for (const skip of [varint, bytes, bytes, varint, varint]) skip();
-        while (varint() > END_OF_TABLE) bytes();
+        for (const skip of [readVarint, readBytes, readBytes, readVarint, readVarint]) skip();
+        while (readVarint() > END_OF_TABLE) readBytes();
       } else return; // all other fields follow the tables
     }
   }
 
-  #raise(tag: number, value: number): void {
+  #updateMaximum(tag: number, value: number): void {
     for (const field of ["nextFile", "lastSequence", "oldestLog"] as const)
       if (tag === TAG[field]) this[field] = Math.max(this[field], value);
   }
 }
 
-/** @returns `undefined` if the file is corrupt. */
+/**
+ * Parses a manifest file.
+ *
+ * @returns `undefined` if the file is corrupt.
+ */
 export function manifestOf(file: Buffer): Manifest | undefined {
   const manifest = new ManifestReader();
   for (const edit of recordsOf(file) ?? []) manifest.apply(edit);

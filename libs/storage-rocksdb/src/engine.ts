@@ -3,11 +3,11 @@ import { engineFile } from "./engine-file";
 import { engineErrorOf } from "./native-errors";
 
 let loaded: typeof binding | undefined;
-let calls: Int32Array = new Int32Array(1);
+let callCounter: Int32Array = new Int32Array(1);
 
 /** Counts this thread's calls of the engine in `cell`. Another thread can tell from it that a long job goes on. */
 export function countEngineCalls(cell: Int32Array): void {
-  calls = cell;
+  callCounter = cell;
 }
 
 /**
@@ -17,7 +17,7 @@ export function countEngineCalls(cell: Int32Array): void {
  * @throws {StorageOpenError} It can't be loaded.
  */
 export function engine(): typeof binding {
-  calls[0]! += 1;
+  callCounter[0]! += 1;
   try {
     // eslint-disable-next-line @typescript-eslint/no-require-imports -- `import()` is asynchronous
     return (loaded ??= require(engineFile()) as typeof binding);

@@ -6,7 +6,7 @@ import { replaceFile, syncDirectory } from "@quorate/files";
 import { NeededFiles } from "./needed-files";
 import { restoreWals, WalGuard } from "./wal-guard";
 
-/** Exists during a flush that saves rows. Columns are flushed one by one, so after a crash some would have rows that others lack. */
+/** The name of a marker file that exists during a flush that saves rows. Columns are flushed one by one, so after a crash some would have rows that others lack. */
 const RESCUE_FILE = "RESCUING";
 const RESCUE_MS_MAX = 120_000;
 const RESCUE_POLL_MS = 10;
@@ -14,7 +14,7 @@ const RESCUE_POLL_MS = 10;
 export interface GuardedDatabase {
   /** The number of the oldest write-ahead log that has unflushed rows. */
   readonly oldestNeeded: () => number;
-  /** Makes RocksDB begin a new write-ahead log, and flush all present rows in the background. Writes through `around`. */
+  /** Makes RocksDB begin a new write-ahead log, and flush all present rows in the background. Writes through `guardWrite`. */
   readonly startFlush: () => void;
   readonly warn: (text: string) => void;
 }
@@ -22,7 +22,7 @@ export interface GuardedDatabase {
 /** Protects an open database from other programs that delete its files. It saves the rows if it can, and throws if it can't. */
 export class FileGuard {
   readonly #wals: WalGuard;
-  readonly #needed: NeededFiles;
+  readonly #neededFiles: NeededFiles;
   #isRescuing = false;
 
   static beforeOpen(directory: string, warn: GuardedDatabase["warn"]): void {
@@ -37,7 +37,7 @@ export class FileGuard {
       const why = `the file ${RESCUE_FILE} shows that another program destroyed a write-ahead log, and that not all its data were saved`;
       throw Object.assign(new Error(why), { code: "LEVEL_CORRUPTION" });
     }
-    this.#needed = new NeededFiles(directory);
+    this.#neededFiles = new NeededFiles(directory);
     this.#wals = new WalGuard(directory, {
       oldestNeeded: database.oldestNeeded,
       restored: (path) => database.warn(restoredText(path)),
@@ -74,7 +74,7 @@ export class FileGuard {
   }
 
   #assertComplete(): void {
-    const path = this.#needed.missing();
+    const path = this.#neededFiles.missing();
     if (path !== undefined)
       throw new Error(
         `another program deleted or moved ${path}. Exclude the data directory from cleanup jobs`,
@@ -87,22 +87,22 @@ export class FileGuard {
     const deadline = performance.now() + RESCUE_MS_MAX;
     retryUntil(deadline, () => this.#assertComplete());
     this.#isRescuing = true;
-    const what = `another program truncated or deleted a write-ahead log in ${this.directory}`;
-    const mark = join(this.directory, RESCUE_FILE);
-    retryUntil(deadline, () => replaceFile(mark, `${what}\n`));
-    // Only a flush that begins in a sound log is sure to end the need. The other program may also strike again meanwhile.
+    const problem = `another program truncated or deleted a write-ahead log in ${this.directory}`;
+    const markerPath = join(this.directory, RESCUE_FILE);
+    retryUntil(deadline, () => replaceFile(markerPath, `${problem}\n`));
+    // Only a flush that begins in an intact log is sure to save all rows. The other program may also destroy another log meanwhile.
     for (let flushFrom = 0; this.#wals.needsFlush; retryUntil(deadline, () => this.#wals.check())) {
-      if (performance.now() > deadline) throw new Error(`${what}, and its data could not be saved in time`);
+      if (performance.now() > deadline) throw new Error(`${problem}, and its data could not be saved in time`);
       if (flushFrom === this.#wals.soundFrom && flushFrom !== Infinity) pause();
       else {
         flushFrom = this.#wals.soundFrom;
         this.database.startFlush();
       }
     }
-    rmSync(mark, { force: true });
+    rmSync(markerPath, { force: true });
     retryUntil(deadline, () => syncDirectory(this.directory));
     this.#isRescuing = false;
-    this.database.warn(`${what}. Its data were saved from memory`);
+    this.database.warn(`${problem}. Its data were saved from memory`);
   }
 }
 

@@ -40,7 +40,7 @@ let warn: (text: string) => void = () => undefined;
  * Checks the files of this thread's databases regularly. Without it, only writes, opening and closing check them. A loss that can't be
  * repaired is an uncaught `StorageWriteError`, which ends the thread.
  *
- * @param listener Is told when another program has changed a file.
+ * @param listener Is called when another program has changed a file.
  */
 export function watchDatabaseFiles(listener: (text: string) => void): void {
   warn = listener;
@@ -66,14 +66,14 @@ const CHUNK_BYTES_MAX = 512 * 1024;
  */
 const READ_AHEAD_BYTES = { scan: 256 * 1024, seeks: 32 * 1024 };
 
-/** Any key will do, because each batch of padding restores its row. */
+/** The key under which padding is written to force a flush. Any key will do, because each batch of padding restores its row. */
 const PADDING_KEY = Uint8Array.of(0);
-/** A column's memtable budget is divided into this many pieces of padding. */
-const PIECES_PER_BUDGET = 64;
-/** RocksDB flushes a column when two memtables are full. Each takes a quarter of the budget, and a little more. */
-const PIECES_PER_FLUSH = 40;
-/** RocksDB makes no memtable smaller than 64 KiB. */
-const PIECE_BYTES_MIN = 4096;
+/** A column's memtable budget is divided into this many chunks of padding. */
+const PADDING_CHUNKS_PER_BUDGET = 64;
+/** How many chunks of padding force a flush. RocksDB flushes a column when two memtables are full. Each takes a quarter of the budget, and a little more. */
+const PADDING_CHUNKS_PER_FLUSH = 40;
+/** The smallest chunk of padding. RocksDB makes no memtable smaller than 64 KiB. */
+const PADDING_CHUNK_BYTES_MIN = 4096;
 
 /** Changes that are already in native memory and are applied by `write`. */
 export type NativeBatch = binding.BatchHandle;
@@ -97,8 +97,8 @@ export class NativeDatabase {
   #open = true;
   #writeFailure: unknown;
   #closed: Promise<void> | undefined;
-  #share: DatabaseShare | undefined;
-  /** Only the thread that opened the database has one, and may write. */
+  #readLock: DatabaseShare | undefined;
+  /** Protects the database's files from other programs. Only the thread that opened the database has a guard, and may write. */
   #guard: FileGuard | undefined;
 
   private constructor(
@@ -114,9 +114,13 @@ export class NativeDatabase {
     openDatabases.add(this);
   }
 
-  /** @throws {StorageOpenError | StorageLockedError | StorageCorruptionError} The text says what to do. */
+  /**
+   * Opens the database, after repairing what other programs have done to its files.
+   *
+   * @throws {StorageOpenError | StorageLockedError | StorageCorruptionError} The text says what to do.
+   */
   static async open(options: NativeDatabaseOptions): Promise<NativeDatabase> {
-    const { directory, createIfMissing, parallelism, share } = options;
+    const { directory, createIfMissing, parallelism, share: readLock } = options;
     engine(); // its error is not about this directory
     let opened: NativeDatabase | undefined;
     try {
@@ -145,8 +149,8 @@ export class NativeDatabase {
         startFlush: opened.#startFlush.bind(opened, options.columns),
         warn,
       });
-      opened.#share = share;
-      share?.open(engine().db_get_handle(database));
+      opened.#readLock = readLock;
+      readLock?.open(engine().db_get_handle(database));
       return opened;
     } catch (error) {
       await opened?.close();
@@ -161,20 +165,24 @@ export class NativeDatabase {
     return new NativeDatabase("another thread", database, columns);
   }
 
-  /** One result per key, in order. @throws {StorageCorruptionError} A block doesn't match its checksum. */
+  /**
+   * Returns one result per key, in order.
+   *
+   * @throws {StorageCorruptionError} A block doesn't match its checksum.
+   */
   getMany(column: string, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
     const options = this.#column(column);
-    let answers: (Uint8Array | undefined | null)[];
+    let values: (Uint8Array | undefined | null)[];
     try {
-      answers = engine().db_get_many_sync(this.#database, keys, options);
+      values = engine().db_get_many_sync(this.#database, keys, options);
     } catch (error) {
       throw readErrorOf(this.directory, error);
     }
-    for (const answer of answers) {
-      invariant(answer !== null, "a read without a limit answers every key");
-      lookedUp(answer?.length ?? 0);
+    for (const value of values) {
+      invariant(value !== null, "a read without a limit answers every key");
+      lookedUp(value?.length ?? 0);
     }
-    return answers as (Uint8Array | undefined)[];
+    return values as (Uint8Array | undefined)[];
   }
 
   /** The current rows from `from` (included) to `to` (excluded). */
@@ -186,7 +194,7 @@ export class NativeDatabase {
   ): KeyValueIterator {
     const handle = this.#column(column).column;
     if (to !== undefined && compareBytes(from, to) >= 0) return new EmptyIterator(() => this.#assertOpen());
-    const { reverse = false, keysOnly = false, seeksBack = false, loads = false, expect } = options;
+    const { reverse = false, keysOnly = false, seeksBack = false, loads: usesLoad = false, expect: expectedRows } = options;
     try {
       const iterator = engine().iterator_init(this.#database, {
         column: handle,
@@ -197,12 +205,12 @@ export class NativeDatabase {
         gte: from.length === 0 ? undefined : from,
         lt: to,
         // A long scan must not replace the cached blocks that short reads need.
-        fillCache: expect !== undefined && expect <= CACHED_SCAN_ROWS_MAX,
+        fillCache: expectedRows !== undefined && expectedRows <= CACHED_SCAN_ROWS_MAX,
         highWaterMarkBytes: options.aheadBytesMax ?? CHUNK_BYTES_MAX,
-        asyncIO: !loads && expect !== Infinity,
-        ...(expect === Infinity && { readaheadSize: READ_AHEAD_BYTES[seeksBack ? "seeks" : "scan"] }),
+        asyncIO: !usesLoad && expectedRows !== Infinity,
+        ...(expectedRows === Infinity && { readaheadSize: READ_AHEAD_BYTES[seeksBack ? "seeks" : "scan"] }),
       });
-      const opened = new NativeIterator({ from, to, reverse, expect, seeksBack, loads }, iterator, {
+      const opened = new NativeIterator({ from, to, reverse, expect: expectedRows, seeksBack, loads: usesLoad }, iterator, {
         directory: this.directory,
         assertOpen: () => this.#assertOpen(),
         closed: (closed) => this.#iterators.delete(closed),
@@ -214,7 +222,7 @@ export class NativeDatabase {
     }
   }
 
-  /** See `KeyValueStore`. */
+  /** Reads many rows at once, with their keys as strings. See `KeyValueStore`. */
   readNamed(column: string, scan: NamedScan): NamedRows | undefined {
     const handle = this.#column(column).column;
     const { from, to, keysOnly, rowsMax } = scan;
@@ -250,7 +258,7 @@ export class NativeDatabase {
     return this.#batches.pop() ?? engine().batch_init();
   }
 
-  /** Copies key and value. */
+  /** Adds a put to the batch. It copies key and value. */
   put(batch: NativeBatch, column: string, key: Uint8Array, value: Uint8Array): void {
     engine().batch_put(batch, key, value, this.#column(column));
   }
@@ -296,7 +304,11 @@ export class NativeDatabase {
     }
   }
 
-  /** @throws {StorageWriteError} A file is lost for good. Every later write throws it too. */
+  /**
+   * Checks that no other program has deleted or truncated the database's files.
+   *
+   * @throws {StorageWriteError} A file is lost for good. Every later write throws it too.
+   */
   checkFiles(): void {
     if (!this.#open || this.#writeFailure !== undefined) return;
     try {
@@ -307,14 +319,14 @@ export class NativeDatabase {
     }
   }
 
-  /** The binding has no call for a flush, so this fills the memtables with padding. No reader sees it, and the flush drops it. */
+  /** Starts a flush of all columns. The binding has no call for a flush, so this fills the memtables with padding. No reader sees it, and the flush drops it. */
   #startFlush(columns: NativeDatabaseOptions["columns"]): void {
     for (const [column, { memtableMemoryBudget }] of Object.entries(columns)) {
       const padding = new Uint8Array(
-        Math.max(PIECE_BYTES_MIN, Math.ceil(memtableMemoryBudget / PIECES_PER_BUDGET)),
+        Math.max(PADDING_CHUNK_BYTES_MIN, Math.ceil(memtableMemoryBudget / PADDING_CHUNKS_PER_BUDGET)),
       );
       const [value] = this.getMany(column, [PADDING_KEY]);
-      for (let piece = 0; piece < PIECES_PER_FLUSH; piece += 1) {
+      for (let chunk = 0; chunk < PADDING_CHUNKS_PER_FLUSH; chunk += 1) {
         const batch = this.batch();
         this.put(batch, column, PADDING_KEY, padding);
         if (value === undefined) this.del(batch, column, PADDING_KEY);
@@ -341,7 +353,7 @@ export class NativeDatabase {
       warn(messageOf(error));
     }
     this.#open = false;
-    this.#share?.close();
+    this.#readLock?.close();
     // The binding would close them on another thread while the garbage collector may free them on this one.
     this.closeIterators();
     // An iterator that is loading ends only after its read.

@@ -13,70 +13,70 @@ const DISK_FULL = /no space left|ENOSPC|disk quota|EDQUOT/i;
 
 /** The error for a database that can't be opened, with advice. */
 export function openErrorOf(directory: string, cause: unknown): StorageError {
-  const text = textOf(cause);
-  const what = `Cannot open the database in ${directory}`;
-  switch (codeOf(cause)) {
+  const text = errorMessageOf(cause);
+  const prefix = `Cannot open the database in ${directory}`;
+  switch (errorCodeOf(cause)) {
     case "LEVEL_LOCKED":
       return new StorageLockedError(
-        `${what}: another process has it open. Find it (its command line names the directory) and end it first`,
+        `${prefix}: another process has it open. Find it (its command line names the directory) and end it first`,
         { cause },
       );
     case "LEVEL_CORRUPTION":
-      return corruptionOf(directory, cause);
+      return toCorruptionError(directory, cause);
   }
   // Another file refers to this one, so its data is lost.
-  if (/(MANIFEST-\d+|\d+\.(sst|log)): No such file/i.test(text)) return corruptionOf(directory, cause);
+  if (/(MANIFEST-\d+|\d+\.(sst|log)): No such file/i.test(text)) return toCorruptionError(directory, cause);
   if (hasErrorCode(cause, ["EROFS"]) || /read-only file system/i.test(text))
     return new StorageOpenError(
-      `${what}: the file system is read-only. Check the disk, and mount it for writing. (${text})`,
+      `${prefix}: the file system is read-only. Check the disk, and mount it for writing. (${text})`,
       { cause },
     );
   if (/permission denied|EACCES|EPERM/i.test(text)) {
     return new StorageOpenError(
-      `${what}: no permission. Give this user the right to write there. (${text})`,
+      `${prefix}: no permission. Give this user the right to write there. (${text})`,
       { cause },
     );
   }
-  if (DISK_FULL.test(text)) return fullErrorOf(what, cause);
+  if (DISK_FULL.test(text)) return toDiskFullError(prefix, cause);
   // Opening also writes, so a failing disk doesn't mean that the stored data is corrupt.
   if (/(sync|append|write).*(input\/output error|EIO)/is.test(text)) {
     return new StorageWriteError(
-      `${what}: the disk failed. Start again; if it goes on failing, replace it and this member. (${text})`,
+      `${prefix}: the disk failed. Start again; if it goes on failing, replace it and this member. (${text})`,
       { cause },
     );
   }
   if (/too many open files|EMFILE|ENFILE/i.test(text)) {
-    return new StorageOpenError(`${what}: too many open files. Raise the limit (ulimit -n). (${text})`, {
+    return new StorageOpenError(`${prefix}: too many open files. Raise the limit (ulimit -n). (${text})`, {
       cause,
     });
   }
   if (/does not exist|ENOENT/i.test(text)) {
     return new StorageOpenError(
-      `${what}: there is none. Check the directory, or create a new one. (${text})`,
+      `${prefix}: there is none. Check the directory, or create a new one. (${text})`,
       { cause },
     );
   }
   if (/not a directory|ENOTDIR|EEXIST/i.test(text)) {
-    return new StorageOpenError(`${what}: that is not a directory. Choose another path. (${text})`, {
+    return new StorageOpenError(`${prefix}: that is not a directory. Choose another path. (${text})`, {
       cause,
     });
   }
   if (/column famil/i.test(text)) {
     return new StorageFormatError(
-      `${what}: it has other columns than this version knows. Nothing was changed. Start the version that wrote it, or a newer one. (${text})`,
+      `${prefix}: it has other columns than this version knows. Nothing was changed. Start the version that wrote it, or a newer one. (${text})`,
       { cause },
     );
   }
-  return new StorageOpenError(`${what}: ${text}`, { cause });
+  return new StorageOpenError(`${prefix}: ${text}`, { cause });
 }
 
 /** The error for a binding that can't be loaded. The system's loader tells why only in its text. */
 export function engineErrorOf(cause: unknown): StorageError {
-  const text = textOf(cause).split("\n")[0]!;
-  const lacking = /\b(?:GLIBC|GLIBCXX|CXXABI)_[\d.]+/.exec(text)?.[0];
-  const why = lacking === undefined ? text : `a library of this system is too old, and lacks ${lacking}`;
-  const isOfLoader = lacking !== undefined || (cause as { code?: unknown }).code === "ERR_DLOPEN_FAILED";
-  const remedy = isOfLoader
+  const text = errorMessageOf(cause).split("\n")[0]!;
+  const missingVersion = /\b(?:GLIBC|GLIBCXX|CXXABI)_[\d.]+/.exec(text)?.[0];
+  const why = missingVersion === undefined ? text : `a library of this system is too old, and lacks ${missingVersion}`;
+  const isLoaderError = missingVersion !== undefined || (cause as { code?: unknown }).code === "ERR_DLOPEN_FAILED";
+  const remedy = isLoaderError
     ? ". On Linux it needs glibc 2.34 and GLIBCXX 3.4.30, as in Debian 12 and Ubuntu 22.04. Use such a system, or the container image"
     : "";
   return new StorageOpenError(`Cannot load the storage engine: ${why}${remedy}`, { cause });
@@ -84,36 +84,36 @@ export function engineErrorOf(cause: unknown): StorageError {
 
 export function readErrorOf(directory: string, cause: unknown): StorageError {
   // Read errors that aren't about a checksum usually come from the disk too, and will happen again.
-  return corruptionOf(directory, cause);
+  return toCorruptionError(directory, cause);
 }
 
 export function writeErrorOf(directory: string, cause: unknown): StorageError {
-  if (DISK_FULL.test(textOf(cause)))
-    return fullErrorOf(`Cannot write to the database in ${directory}`, cause);
+  if (DISK_FULL.test(errorMessageOf(cause)))
+    return toDiskFullError(`Cannot write to the database in ${directory}`, cause);
   return new StorageWriteError(
-    `A write to the database in ${directory} failed; what is on disk is known only after a restart. (${textOf(cause)})`,
+    `A write to the database in ${directory} failed; what is on disk is known only after a restart. (${errorMessageOf(cause)})`,
     { cause },
   );
 }
 
-function fullErrorOf(what: string, cause: unknown): StorageError {
-  const text = `${what}: the disk is full. Free some space and start again. (${textOf(cause)})`;
+function toDiskFullError(prefix: string, cause: unknown): StorageError {
+  const text = `${prefix}: the disk is full. Free some space and start again. (${errorMessageOf(cause)})`;
   return new StorageFullError(text, { cause });
 }
 
-function corruptionOf(directory: string, cause: unknown): StorageError {
+function toCorruptionError(directory: string, cause: unknown): StorageError {
   return new StorageCorruptionError(
     `The database in ${directory} is corrupt or unreadable. Keep it for examination, check the disk, and replace ` +
-      `this member by a new one. (${textOf(cause)})`,
+      `this member by a new one. (${errorMessageOf(cause)})`,
     { cause },
   );
 }
 
 // Errors of the binding are not always `instanceof Error` (in a worker or a test sandbox), so only their fields are used.
-function codeOf(cause: unknown): unknown {
+function errorCodeOf(cause: unknown): unknown {
   return (cause as { readonly code?: unknown } | null)?.code;
 }
 
-function textOf(cause: unknown): string {
+function errorMessageOf(cause: unknown): string {
   return String((cause as { readonly message?: unknown } | null)?.message ?? cause);
 }

@@ -50,8 +50,8 @@ export class NativeIterator implements KeyValueIterator {
     this.#options = options;
     this.#iterator = iterator;
     this.#owner = owner;
-    const expect = options.seeksBack ? 1 : (options.expect ?? FIRST_CHUNK_ROWS);
-    this.#chunkRows = Math.min(Math.max(expect, 1), CHUNK_ROWS_MAX);
+    const expectedRows = options.seeksBack ? 1 : (options.expect ?? FIRST_CHUNK_ROWS);
+    this.#chunkRows = Math.min(Math.max(expectedRows, 1), CHUNK_ROWS_MAX);
   }
 
   /** Set while another thread reads the iterator. */
@@ -59,7 +59,7 @@ export class NativeIterator implements KeyValueIterator {
     return this.#loading;
   }
 
-  load(loaded: () => void): boolean {
+  load(onLoaded: () => void): boolean {
     invariant(this.#options.loads, "a scan says at its start that it loads");
     if (this.#failure !== undefined) return false;
     this.#assertUsable();
@@ -67,7 +67,7 @@ export class NativeIterator implements KeyValueIterator {
     this.#loading = this.#loadChunk().then(() => {
       this.#loading = undefined;
       if (this.#closed) this.#release();
-      else loaded();
+      else onLoaded();
     });
     return true;
   }
@@ -85,7 +85,7 @@ export class NativeIterator implements KeyValueIterator {
   seek(target: Uint8Array): void {
     this.#assertUsable();
     if (this.#options.seeksBack) this.#forgetPosition();
-    if (this.#isPassed(target)) return;
+    if (this.#isBehindPosition(target)) return;
     // Looks in the chunk first: most seeks are short, and a native seek drops the chunk.
     while (this.#position < this.#chunk.length) {
       if (!this.#isBefore(this.#chunk[this.#position]!, target)) return;
@@ -120,13 +120,13 @@ export class NativeIterator implements KeyValueIterator {
     return new Promise((resolve) =>
       engine().iterator_nextv(this.#iterator, CHUNK_ROWS_MAX, (error, chunk) => {
         if (error) this.#failure = readErrorOf(this.#owner.directory, error);
-        else this.#begin(chunk);
+        else this.#setChunk(chunk);
         resolve();
       }),
     );
   }
 
-  #begin({ rows, finished }: binding.IteratorChunk): void {
+  #setChunk({ rows, finished }: binding.IteratorChunk): void {
     this.#chunk = rows;
     this.#position = 0;
     this.#finished = finished;
@@ -142,7 +142,7 @@ export class NativeIterator implements KeyValueIterator {
   #readChunk(): boolean {
     if (this.#finished) return false;
     try {
-      this.#begin(engine().iterator_nextv_sync(this.#iterator, this.#chunkRows));
+      this.#setChunk(engine().iterator_nextv_sync(this.#iterator, this.#chunkRows));
     } catch (error) {
       this.#chunk = [];
       this.#finished = true;
@@ -153,7 +153,7 @@ export class NativeIterator implements KeyValueIterator {
   }
 
   /** True if `target` is before the reader, or before the range, where the native seek would jump to the end. */
-  #isPassed(target: Uint8Array): boolean {
+  #isBehindPosition(target: Uint8Array): boolean {
     const { from, to, reverse } = this.#options;
     if (this.#lastKey !== undefined) return !this.#isBefore(this.#lastKey, target);
     if (reverse) return to !== undefined && compareBytes(target, to) >= 0;

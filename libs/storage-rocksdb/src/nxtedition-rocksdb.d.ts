@@ -66,8 +66,12 @@ declare module "@nxtedition/rocksdb/binding" {
     readonly finished: boolean;
   }
 
-  /** @param place A directory, or the handle of a database that another thread has open. */
-  export function db_init(place: string | bigint): DatabaseHandle;
+  /**
+   * Creates a database object.
+   *
+   * @param location A directory, or the handle of a database that another thread has open.
+   */
+  export function db_init(location: string | bigint): DatabaseHandle;
   export function db_get_handle(database: DatabaseHandle): bigint;
   export function db_open(
     database: DatabaseHandle,

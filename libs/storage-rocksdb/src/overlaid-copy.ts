@@ -1,14 +1,14 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only before a database is opened */
 /**
- * Repairs a database over which an earlier copy of itself was copied. The way back from `kubeadm upgrade` does that to a member that was
+ * Repairs a database over which an earlier copy of itself was copied. A rollback of `kubeadm upgrade` does that to a member that was
  * taken over from etcd: the operator removes only `member`, and Quorate's data lie beside it.
  *
  * The file CURRENT then names the copy's manifest. RocksDB would delete the newer tables, but replay the newer write-ahead logs. It doesn't
  * notice that the writes in between are missing.
  *
  * RocksDB never reuses the number of a file, and begins a new manifest and log at each open. So if the database was opened since the copy,
- * its newer version is still whole. That one is preferred, because a member must not forget what it has acknowledged. Otherwise the copy has
- * overwritten the only manifest, and only the copy is whole.
+ * its newer version is still intact. That one is preferred, because a member must not forget what it has acknowledged. Otherwise the copy has
+ * overwritten the only manifest, and only the copy is intact.
  */
 import { readdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
@@ -26,7 +26,7 @@ interface Refusal {
 }
 
 const REMEDY = "To go back to a copy, empty the whole data directory before you put the copy there";
-const FOREIGN: Refusal = { refusal: `files of another database were copied over it. ${REMEDY}` };
+const FOREIGN_FILES: Refusal = { refusal: `files of another database were copied over it. ${REMEDY}` };
 const INCOMPLETE: Refusal = {
   refusal: `an earlier copy was copied over newer data that are incomplete. ${REMEDY}`,
 };
@@ -43,8 +43,8 @@ export function repairOverlaidCopy(directory: string): KeptVersion | Refusal | u
     // The names are read first. So each file that is read later knows what a running database had finished by then.
     const names = readdirSync(directory);
     const current = readFileSync(join(directory, "CURRENT"), "utf8").trim();
-    if (!numbered(names, MANIFEST).includes(current)) return undefined;
-    return useNewerManifest(directory, names, current) ?? setLogsAfterGapAside(directory, names, current);
+    if (!filesOfKind(names, MANIFEST).includes(current)) return undefined;
+    return useNewerManifest(directory, names, current) ?? quarantineLogsAfterGap(directory, names, current);
   } catch (error) {
     // Opening the database creates what is missing, or says what is wrong.
     if (hasErrorCode(error, ["ENOENT", "ENOTDIR", "EISDIR", "EACCES", "EROFS"])) return undefined;
@@ -62,14 +62,14 @@ function useNewerManifest(
   current: string,
 ): "newer" | Refusal | undefined {
   // An open writes its options last. A manifest without later options is from an open that crashed, and may be incomplete.
-  const lastOpen = maxOf([0, ...numbered(names, OPTIONS).map(numberOf)]);
-  const others = numbered(names, MANIFEST).filter((name) => name !== current && numberOf(name) < lastOpen);
+  const lastOpen = maxOf([0, ...filesOfKind(names, OPTIONS).map(fileNumberOf)]);
+  const others = filesOfKind(names, MANIFEST).filter((name) => name !== current && fileNumberOf(name) < lastOpen);
   const newest = others.at(-1);
   if (newest === undefined) return undefined;
   const manifests = [current, ...others].map((name) => manifestOf(readFileSync(join(directory, name))));
   const ids = manifests.map((manifest) => manifest?.databaseId);
-  if (new Set(ids.filter((id) => id !== undefined)).size > 1) return FOREIGN;
-  if (numberOf(newest) < numberOf(current)) return undefined;
+  if (new Set(ids.filter((id) => id !== undefined)).size > 1) return FOREIGN_FILES;
+  if (fileNumberOf(newest) < fileNumberOf(current)) return undefined;
   const tables = manifests.at(-1)?.tables;
   if (tables === undefined || [...tables].some((table) => !names.includes(table))) return INCOMPLETE;
   replaceFile(join(directory, "CURRENT"), `${newest}\n`);
@@ -77,10 +77,10 @@ function useNewerManifest(
 }
 
 /**
- * Only logs that began after the manifest's last edit are judged. No table depends on them. And RocksDB deletes a log only after an edit,
- * so in a sound database the log before such a log still exists, and ends exactly where it begins.
+ * Quarantines the write-ahead logs that follow a gap in the sequence numbers. Only logs that began after the manifest's last edit are judged. No table depends on them. And RocksDB deletes a log only after an edit,
+ * so in an intact database the log before such a log still exists, and ends exactly where it begins.
  */
-function setLogsAfterGapAside(
+function quarantineLogsAfterGap(
   directory: string,
   names: readonly string[],
   current: string,
@@ -90,16 +90,16 @@ function setLogsAfterGapAside(
   const manifest = manifestOf(readFileSync(join(directory, current)));
   if (manifest === undefined) return undefined;
   // An obsolete log may have writes that an open has dropped. Their sequence numbers were then used again.
-  const logs = numbered(names, LOG).filter((name) => numberOf(name) >= manifest.oldestLog);
-  if (logs.every((name) => numberOf(name) < manifest.nextFile)) return undefined;
+  const logs = filesOfKind(names, LOG).filter((name) => fileNumberOf(name) >= manifest.oldestLog);
+  if (logs.every((name) => fileNumberOf(name) < manifest.nextFile)) return undefined;
   let expected = manifest.lastSequence + 1;
-  for (const [at, name] of logs.entries()) {
+  for (const [position, name] of logs.entries()) {
     const batches = sequencesOf(readFileSync(join(directory, name)));
     if (batches === undefined) return undefined; // RocksDB itself stops at a corrupt record
-    const isJudged = numberOf(name) >= manifest.nextFile && batches.next > 0;
-    if (isJudged && batches.first < expected) return FOREIGN;
-    if (isJudged && batches.first > expected) {
-      for (const later of logs.slice(at)) {
+    const isChecked = fileNumberOf(name) >= manifest.nextFile && batches.next > 0;
+    if (isChecked && batches.first < expected) return FOREIGN_FILES;
+    if (isChecked && batches.first > expected) {
+      for (const later of logs.slice(position)) {
         removeSpareOf(join(directory, later));
         renameSync(join(directory, later), join(directory, SET_ASIDE_PREFIX + later));
       }
@@ -112,10 +112,10 @@ function setLogsAfterGapAside(
 }
 
 /** Returns the files of one kind, oldest first. */
-function numbered(names: readonly string[], kind: RegExp): string[] {
-  return names.filter((name) => kind.test(name)).sort((a, b) => numberOf(a) - numberOf(b));
+function filesOfKind(names: readonly string[], kind: RegExp): string[] {
+  return names.filter((name) => kind.test(name)).sort((a, b) => fileNumberOf(a) - fileNumberOf(b));
 }
 
-function numberOf(name: string): number {
+function fileNumberOf(name: string): number {
   return Number(/\d+/.exec(name)![0]);
 }

@@ -79,23 +79,23 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
     options: RocksKeyValueStoreOptions<Column>,
   ): Promise<RocksKeyValueStore<Column>> {
     const { directory, columns, smallColumns = [], createIfMissing = false } = options;
-    const sharing = Math.max(columns.length - smallColumns.length, 1);
-    const column = (name: Column): ColumnOptions => {
-      const bytesOf = (total: number): number =>
-        smallColumns.includes(name) ? SMALL_COLUMN_BYTES : Math.floor(total / sharing);
+    const largeColumnCount = Math.max(columns.length - smallColumns.length, 1);
+    const columnOptions = (name: Column): ColumnOptions => {
+      const columnBudget = (total: number): number =>
+        smallColumns.includes(name) ? SMALL_COLUMN_BYTES : Math.floor(total / largeColumnCount);
       const cacheBytesMax = options.columnCacheBytesMax?.[name] ?? Infinity;
       const keyBytesMax = options.keyBytesMax?.[name] ?? 0;
       return {
-        cacheSize: Math.min(CACHE_BYTES_MAX, cacheBytesMax, bytesOf(options.cacheBytes ?? 32 * MIB)),
+        cacheSize: Math.min(CACHE_BYTES_MAX, cacheBytesMax, columnBudget(options.cacheBytes ?? 32 * MIB)),
         // Otherwise the memory would grow with the store.
         cacheIndexAndFilterBlocks: true,
         memtableMemoryBudget: Math.max(
-          bytesOf(options.memtableBytes ?? 64 * MIB),
+          columnBudget(options.memtableBytes ?? 64 * MIB),
           smallColumns.includes(name) ? KEYS_PER_BUDGET * keyBytesMax : 0,
         ),
         blockSize: Math.max(BLOCK_BYTES_MIN, 2 * keyBytesMax),
         compaction: "level",
-        // L2 and deeper levels are compressed anyway. `true` would only add a dictionary to each table. Training it took more processor
+        // L2 and deeper levels are compressed anyway. `true` would only add a dictionary to each table. Training it took more CPU
         // time than everything else in a put.
         compression: false,
         // The filter of "point-lookup" is smaller, but takes several times as long to build.
@@ -110,7 +110,7 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
       createIfMissing,
       share: options.share,
       parallelism: BACKGROUND_THREADS,
-      columns: Object.fromEntries(columns.map((name) => [name, column(name)])),
+      columns: Object.fromEntries(columns.map((name) => [name, columnOptions(name)])),
     });
     return new RocksKeyValueStore<Column>(database);
   }

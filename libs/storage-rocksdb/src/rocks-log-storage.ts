@@ -38,7 +38,7 @@ export const RocksLogStorage = {
    *
    * @throws {StorageIdentityError} The directory holds a member or other files.
    */
-  async create(options: RocksLogStorageOptions, foundation: LogFoundation): Promise<LogStorage> {
+  async create(options: RocksLogStorageOptions, bootstrap: LogFoundation): Promise<LogStorage> {
     const { directory } = options;
     if (filesIn(directory).length > 0 && !holdsDatabase(directory)) {
       throw new StorageIdentityError(
@@ -46,7 +46,7 @@ export const RocksLogStorage = {
       );
     }
     const store = await openStore(options, true);
-    return orClose(store, () => KeyValueLogStorage.create(logOptions(options), store, foundation));
+    return closeOnError(store, () => KeyValueLogStorage.create(logOptions(options), store, bootstrap));
   },
 
   /**
@@ -72,7 +72,7 @@ export const RocksLogStorage = {
       );
     }
     const store = await openStore(options, false);
-    return orClose(store, () => KeyValueLogStorage.open(logOptions(options), store, expected));
+    return closeOnError(store, () => KeyValueLogStorage.open(logOptions(options), store, expected));
   },
 };
 
@@ -98,7 +98,7 @@ function logOptions({
 }
 
 /** Closes the store after an error, so that it doesn't stay locked. */
-async function orClose<T>(store: AsyncDisposable, use: () => T): Promise<T> {
+async function closeOnError<T>(store: AsyncDisposable, use: () => T): Promise<T> {
   try {
     return use();
   } catch (error) {
@@ -111,7 +111,7 @@ function filesIn(directory: string): readonly string[] {
   return existsSync(directory) ? readdirSync(directory) : [];
 }
 
-/** RocksDB creates this file together with the database. */
+/** Whether the directory holds a database. RocksDB creates the file `CURRENT` together with it. */
 function holdsDatabase(directory: string): boolean {
   return existsSync(join(directory, "CURRENT"));
 }

@@ -66,7 +66,7 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
 
   stage(opened: (staging: KeyValueStore<Column>) => void): void {
     this.discard();
-    this.#step(async () => {
+    this.#enqueueStep(async () => {
       this.#staging = await openStore(this.#options, INCOMING);
       return () => opened(this.#staging!);
     });
@@ -74,7 +74,7 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
 
   seal(index: LogIndex, sealed: () => void): void {
     const { directory } = this.#options;
-    this.#step(async () => {
+    this.#enqueueStep(async () => {
       invariant(this.#staging !== undefined, "what is sealed was staged");
       await this.#closeStaging();
       await rename(join(directory, INCOMING), join(directory, `${SEALED_PREFIX}${index}`));
@@ -85,20 +85,20 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
 
   install(index: LogIndex, installed: () => void): void {
     const { directory } = this.#options;
-    this.#step(async () => {
+    this.#enqueueStep(async () => {
       await this.#store[Symbol.asyncDispose]();
       await replaceState(directory, index);
       this.#store = await openStore(this.#options, STATE);
       return installed;
     });
-    this.#step(async () => {
+    this.#enqueueStep(async () => {
       await rm(join(directory, REPLACED), { recursive: true, force: true });
     });
   }
 
   discard(): void {
     this.#attempt += 1;
-    this.#step(async () => {
+    this.#enqueueStep(async () => {
       await this.#closeStaging();
       await removeLeftovers(this.#options.directory);
     });
@@ -111,8 +111,12 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
     await this.#store[Symbol.asyncDispose]();
   }
 
-  /** @param work Returns a callback, which isn't called if the attempt has ended meanwhile. */
-  #step(work: () => Promise<(() => void) | void>): void {
+  /**
+   * Queues a step behind the earlier ones.
+   *
+   * @param work Returns a callback, which isn't called if the attempt has ended meanwhile.
+   */
+  #enqueueStep(work: () => Promise<(() => void) | void>): void {
     const attempt = this.#attempt;
     this.#steps = this.#steps.then(async () => {
       const done = await work();
@@ -128,18 +132,18 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
 }
 
 function openStore<Column extends string>(
-  { directory, share, ...options }: RocksSnapshotStorageOptions<Column>,
+  { directory, share: readLock, ...options }: RocksSnapshotStorageOptions<Column>,
   name: string,
 ): Promise<RocksKeyValueStore<Column>> {
   return RocksKeyValueStore.open({
     ...options,
     directory: join(directory, name),
     createIfMissing: true,
-    share: name === STATE ? share : undefined,
+    share: name === STATE ? readLock : undefined,
   });
 }
 
-/** Can be repeated after a crash at any point. */
+/** Makes the sealed snapshot the state. It can be repeated after a crash at any point. */
 async function replaceState(directory: string, index: LogIndex): Promise<void> {
   await rm(join(directory, REPLACED), { recursive: true, force: true });
   if (existsSync(join(directory, STATE))) await rename(join(directory, STATE), join(directory, REPLACED));

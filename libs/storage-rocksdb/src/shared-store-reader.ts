@@ -7,11 +7,11 @@ export type KeyValueReads<Column extends string> = Pick<KeyValueStore<Column>, "
 
 /** Reads a store that another thread has opened and may close or replace at any time. */
 export class SharedStoreReader<Column extends string> {
-  readonly #share: DatabaseShare;
+  readonly #readLock: DatabaseShare;
   #attached: { readonly generation: number; readonly database: NativeDatabase } | undefined;
 
-  constructor(share: DatabaseShare) {
-    this.#share = share;
+  constructor(readLock: DatabaseShare) {
+    this.#readLock = readLock;
   }
 
   /**
@@ -19,7 +19,7 @@ export class SharedStoreReader<Column extends string> {
    * @returns `undefined` if the store is not open.
    */
   read<Result>(work: (store: KeyValueReads<Column>) => Result): Result | undefined {
-    const shared = this.#share.enter();
+    const shared = this.#readLock.enter();
     if (shared === undefined) return undefined;
     try {
       const { generation, handle } = shared;
@@ -37,7 +37,7 @@ export class SharedStoreReader<Column extends string> {
         database.closeIterators();
       }
     } finally {
-      this.#share.leave();
+      this.#readLock.leave();
     }
   }
 }

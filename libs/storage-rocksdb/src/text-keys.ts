@@ -19,7 +19,11 @@ export function textEndOf({ from, to, sharedBytes }: NamedScan): Uint8Array | un
   return to !== undefined && compareBytes(to, end) <= 0 ? to : end;
 }
 
-/** @returns `undefined` if a key isn't ASCII after the shared bytes. */
+/**
+ * Converts a chunk to rows whose keys are strings without the shared prefix.
+ *
+ * @returns `undefined` if a key isn't ASCII after the shared bytes.
+ */
 export function namedRowsOf(
   { rows }: binding.IteratorChunk<string | Uint8Array>,
   { from, sharedBytes, keysOnly }: NamedScan,
@@ -27,11 +31,11 @@ export function namedRowsOf(
   const sharedLength = textOf(from.subarray(0, sharedBytes)).length;
   const names: string[] = [];
   const values: Uint8Array[] = [];
-  for (let at = 0; at < rows.length; at += 2) {
-    const name = (rows[at] as string).slice(sharedLength);
+  for (let position = 0; position < rows.length; position += 2) {
+    const name = (rows[position] as string).slice(sharedLength);
     if (NOT_ASCII.test(name)) return undefined;
     names.push(name);
-    if (!keysOnly) values.push(rows[at + 1] as Uint8Array);
+    if (!keysOnly) values.push(rows[position + 1] as Uint8Array);
   }
   return { names, values };
 }

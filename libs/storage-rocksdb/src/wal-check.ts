@@ -3,16 +3,13 @@ import { crc32c } from "@quorate/base";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** A place where a write-ahead log is corrupt. */
+/** A position at which a write-ahead log is corrupt. */
 export interface WalDamage {
   readonly file: string;
   readonly offset: number;
-  /**
-   * "rot": sound records follow, so the corrupt record was once complete. "torn": none follow, as after a crash during a write. A log
-   * that has lost its end looks the same.
-   */
+  /** "rot" means that valid records follow, so the corrupt record was once complete. "torn" means that none follow, as after a crash during a write. A log that has lost its end looks the same. */
   readonly kind: "rot" | "torn";
-  /** Sound records after a corrupt one. RocksDB silently drops them all when it opens the database. */
+  /** The number of valid records after the corrupt one. RocksDB silently drops them all when it opens the database. */
   readonly soundAfter: number;
 }
 
@@ -33,18 +30,18 @@ const MASK_DELTA = 0xa282ead8;
  * Reads the write-ahead logs of a closed database, oldest first, and finds records with a wrong checksum. Must be called before the
  * database is opened, because opening silently drops everything after the first corrupt record.
  *
- * @returns An empty list if all records are sound.
+ * @returns An empty list if all records are valid.
  */
 export function checkWal(directory: string): readonly WalDamage[] {
   const files = readdirSync(directory)
     .filter((name) => /^\d+\.log$/.test(name))
     .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10));
   const scans = files.map((file) => ({ file, ...scan(readFileSync(join(directory, file))) }));
-  return scans.flatMap(({ file, badAt, soundAfter }, at) => {
-    if (badAt === undefined) return [];
-    const later = scans.slice(at + 1).reduce((sum, { sound }) => sum + sound, 0);
-    const following = soundAfter + later;
-    return [{ file, offset: badAt, kind: following > 0 ? "rot" : "torn", soundAfter: following }];
+  return scans.flatMap(({ file, badAt: firstCorruptOffset, soundAfter: validRecordsAfter }, position) => {
+    if (firstCorruptOffset === undefined) return [];
+    const later = scans.slice(position + 1).reduce((sum, { sound: validRecords }) => sum + validRecords, 0);
+    const following = validRecordsAfter + later;
+    return [{ file, offset: firstCorruptOffset, kind: following > 0 ? "rot" : "torn", soundAfter: following }];
   });
 }
 
@@ -54,63 +51,63 @@ export const PART = { whole: 1, first: 2, middle: 3, last: 4 } as const;
 /**
  * Returns the payloads in a write-ahead log or a manifest, which have the same format. Like RocksDB, it ignores a torn record at the end.
  *
- * @returns `undefined` if sound records follow a corrupt one.
+ * @returns `undefined` if valid records follow a corrupt one.
  */
 export function recordsOf(bytes: Buffer): Buffer[] | undefined {
   const records: Buffer[] = [];
   let parts: Buffer[] = [];
-  const { soundAfter } = scan(bytes, (at, length) => {
-    const type = bytes[at + HEADER_BYTES - 1];
-    const payload = bytes.subarray(at + HEADER_BYTES, at + length);
+  const { soundAfter: validRecordsAfter } = scan(bytes, (offset, length) => {
+    const type = bytes[offset + HEADER_BYTES - 1];
+    const payload = bytes.subarray(offset + HEADER_BYTES, offset + length);
     if (type === PART.whole) records.push(payload);
     else if (type === PART.first) parts = [payload];
     else if (type === PART.middle) parts.push(payload);
     else if (type === PART.last) records.push(Buffer.concat([...parts, payload]));
   });
-  return soundAfter === 0 ? records : undefined;
+  return validRecordsAfter === 0 ? records : undefined;
 }
 
-interface Scan {
-  /** The number of sound records. */
+interface ScanResult {
+  /** The number of valid records. */
   readonly sound: number;
   /** The start of the first corrupt record. */
   readonly badAt: number | undefined;
   readonly soundAfter: number;
 }
 
-function scan(bytes: Uint8Array, found?: (at: number, length: number) => void): Scan {
-  let sound = 0;
-  let soundAfter = 0;
-  let badAt: number | undefined;
+function scan(bytes: Uint8Array, onRecord?: (offset: number, length: number) => void): ScanResult {
+  let validRecords = 0;
+  let validRecordsAfter = 0;
+  let firstCorruptOffset: number | undefined;
   for (let block = 0; block < bytes.length; block += BLOCK_BYTES) {
-    const end = endOfBytes(bytes, block, Math.min(block + BLOCK_BYTES, bytes.length));
-    let at = block;
-    while (at < end) {
-      const length = recordAt(bytes, at, Math.min(block + BLOCK_BYTES, bytes.length));
+    const end = endWithoutPadding(bytes, block, Math.min(block + BLOCK_BYTES, bytes.length));
+    let offset = block;
+    while (offset < end) {
+      const length = recordAt(bytes, offset, Math.min(block + BLOCK_BYTES, bytes.length));
       if (length !== undefined) {
-        found?.(at, length);
-        sound += 1;
-        if (badAt !== undefined) soundAfter += 1;
-        at += length;
+        onRecord?.(offset, length);
+        validRecords += 1;
+        if (firstCorruptOffset !== undefined) validRecordsAfter += 1;
+        offset += length;
       } else {
-        badAt ??= at;
-        at += 1; // its length may be wrong too, so the next sound record may begin anywhere
+        firstCorruptOffset ??= offset;
+        offset += 1; // its length may be wrong too, so the next valid record may begin anywhere
       }
     }
   }
-  return { sound, badAt, soundAfter };
+  return { sound: validRecords, badAt: firstCorruptOffset, soundAfter: validRecordsAfter };
 }
 
-/** The length of the sound record at `at`; `undefined` if there is none. */
-export function recordAt(bytes: Uint8Array, at: number, end: number): number | undefined {
-  if (at + HEADER_BYTES > end) return undefined;
-  const type = bytes[at + 6]!;
+/** Returns the length of the valid record at `offset`, or `undefined` if there is none. */
+export function recordAt(bytes: Uint8Array, offset: number, end: number): number | undefined {
+  if (offset + HEADER_BYTES > end) return undefined;
+  const type = bytes[offset + 6]!;
   if (type === 0 || type > TYPE_MAX) return undefined;
   const header = RECYCLABLE_TYPES.includes(type) ? RECYCLABLE_HEADER_BYTES : HEADER_BYTES;
-  const length = header + (bytes[at + 4]! | (bytes[at + 5]! << 8));
-  if (at + length > end) return undefined;
-  const stored = (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
-  return stored === masked(crc32c(bytes.subarray(at + 6, at + length))) ? length : undefined;
+  const length = header + (bytes[offset + 4]! | (bytes[offset + 5]! << 8));
+  if (offset + length > end) return undefined;
+  const stored = (bytes[offset]! | (bytes[offset + 1]! << 8) | (bytes[offset + 2]! << 16) | (bytes[offset + 3]! << 24)) >>> 0;
+  return stored === masked(crc32c(bytes.subarray(offset + 6, offset + length))) ? length : undefined;
 }
 
 /** RocksDB masks checksums, because a checksum over bytes that contain their own checksum would be weak. */
@@ -119,7 +116,7 @@ function masked(crc: number): number {
 }
 
 /** The end without the zeros that fill up a block or a preallocated file. */
-function endOfBytes(bytes: Uint8Array, from: number, to: number): number {
+function endWithoutPadding(bytes: Uint8Array, from: number, to: number): number {
   let end = to;
   while (end > from && bytes[end - 1] === 0) end -= 1;
   return end;

@@ -2,7 +2,7 @@
 // RocksDB names its write-ahead logs (WALs) `NUMBER.log`, so jobs that clean up or rotate text logs find them. RocksDB doesn't notice:
 // it writes on through its descriptor, and silently opens without those rows the next time.
 //
-// So each WAL gets a spare name, a hard link, from which its real name is restored. That also works after a crash. A link doesn't help
+// So each WAL gets a *spare* name, a hard link, from which its real name is restored. That also works after a crash. A link doesn't help
 // against truncation. Then the rows are only in the memtables, and the database has to flush them.
 //
 // Renaming the WALs would hide them from such jobs. But RocksDB has no setting for their names, and its own tools would open a crashed
@@ -39,21 +39,21 @@ export interface WalGuardDependencies {
 
 /** The WALs of a closed database that were deleted, or replaced by empty files. */
 export function restorableWals(directory: string): readonly WalNames[] {
-  return walsIn(directory, SPARE_SUFFIX).filter(({ log, spare }) => sizeOf(log) <= 0 && sizeOf(spare) > 0);
+  return listWals(directory, SPARE_SUFFIX).filter(({ log, spare }) => sizeOf(log) <= 0 && sizeOf(spare) > 0);
 }
 
-/** Must precede the deliberate removal of a WAL, which would otherwise come back. */
+/** Removes a WAL's hard link. It must precede the deliberate removal of the WAL, which would otherwise be restored. */
 export function removeSpareOf(log: string): void {
   rmSync(log.slice(0, -LOG_SUFFIX.length) + SPARE_SUFFIX, { force: true });
 }
 
-export function restoreWals(directory: string, restored: (path: string) => void): void {
+export function restoreWals(directory: string, onRestored: (path: string) => void): void {
   if (sizeOf(directory) === MISSING) return;
-  const newestLog = walsIn(directory, LOG_SUFFIX).at(-1)?.number ?? 0;
+  const newestLog = listWals(directory, LOG_SUFFIX).at(-1)?.number ?? 0;
   for (const wal of restorableWals(directory)) {
     restore(directory, wal);
     // RocksDB may have deleted an older WAL itself. It then skips that file, and deletes it again.
-    if (wal.number >= newestLog) restored(wal.log);
+    if (wal.number >= newestLog) onRestored(wal.log);
   }
 }
 
@@ -62,7 +62,7 @@ export class WalGuard {
   /** Oldest first. RocksDB writes to the last one. */
   readonly #wals: Wal[] = [];
   /** The WALs below this number can't be relied on. It is infinite from a loss until RocksDB begins another WAL. */
-  #soundFrom = 0;
+  #firstIntactWal = 0;
   #removals: Promise<unknown> = Promise.resolve();
 
   /** The database must have been opened just now. Opening flushes all earlier WALs, and begins a new one. */
@@ -70,35 +70,35 @@ export class WalGuard {
     private readonly directory: string,
     private readonly dependencies: WalGuardDependencies,
   ) {
-    for (const { spare } of walsIn(directory, SPARE_SUFFIX)) rmSync(spare, { force: true });
+    for (const { spare } of listWals(directory, SPARE_SUFFIX)) rmSync(spare, { force: true });
     this.#followNewWal(0);
   }
 
-  /** True while a restart would lose rows, because they are neither in a table nor in a sound WAL. */
+  /** True while a restart would lose rows, because they are neither in a table nor in an intact WAL. */
   get needsFlush(): boolean {
-    return this.#soundFrom > 0 && this.dependencies.oldestNeeded() < this.#soundFrom;
+    return this.#firstIntactWal > 0 && this.dependencies.oldestNeeded() < this.#firstIntactWal;
   }
 
   get soundFrom(): number {
-    return this.#soundFrom;
+    return this.#firstIntactWal;
   }
 
-  /** RocksDB writes at its own offset, so the write would give a truncated WAL its size back. */
+  /** Checks the newest WAL for truncation. That must happen before a write: RocksDB writes at its own offset, which would give a truncated WAL its size back. */
   beforeWrite(): void {
     const wal = this.#wals.at(-1);
-    if (wal?.isLost === false && this.#restoredSize(wal) !== wal.bytes) this.#lose(wal);
+    if (wal?.isLost === false && this.#restoreAndGetSize(wal) !== wal.bytes) this.#markLost(wal);
   }
 
-  /** Each write makes the newest WAL grow, or begins a new one. So this also notices a WAL that was deleted before it had a link. */
+  /** Checks that the write has reached a WAL. Each write makes the newest WAL grow, or begins a new one. So this also notices a WAL that was deleted before it had a link. */
   afterWrite(): void {
     const wal = this.#wals.at(-1);
     if (wal?.isLost === false) {
-      const bytes = this.#restoredSize(wal);
+      const bytes = this.#restoreAndGetSize(wal);
       if (bytes > wal.bytes) {
         wal.bytes = bytes;
         return;
       }
-      if (bytes < wal.bytes) this.#lose(wal);
+      if (bytes < wal.bytes) this.#markLost(wal);
     }
     this.#followNewWal(1);
     this.#removeFlushed();
@@ -109,7 +109,7 @@ export class WalGuard {
     this.#removeFlushed();
     for (const wal of this.#wals) {
       if (wal.isLost) continue;
-      if (this.#restoredSize(wal) !== wal.bytes || beginsWithHole(wal.log)) this.#lose(wal);
+      if (this.#restoreAndGetSize(wal) !== wal.bytes || beginsWithHole(wal.log)) this.#markLost(wal);
       else if (sizeOf(wal.spare) === MISSING) addSpare(wal);
     }
   }
@@ -120,21 +120,21 @@ export class WalGuard {
   }
 
   #followNewWal(bytesMin: number): void {
-    const found = walsIn(this.directory, LOG_SUFFIX).at(-1);
-    if (found === undefined || found.number <= (this.#wals.at(-1)?.number ?? 0)) {
-      this.#soundFrom = Infinity;
+    const newest = listWals(this.directory, LOG_SUFFIX).at(-1);
+    if (newest === undefined || newest.number <= (this.#wals.at(-1)?.number ?? 0)) {
+      this.#firstIntactWal = Infinity;
       return;
     }
-    addSpare(found);
-    const wal: Wal = { ...found, bytes: bytesMin, isLost: false };
+    addSpare(newest);
+    const wal: Wal = { ...newest, bytes: bytesMin, isLost: false };
     this.#wals.push(wal);
-    wal.bytes = this.#restoredSize(wal);
-    if (wal.bytes < bytesMin) this.#lose(wal);
-    else if (this.#soundFrom === Infinity) this.#soundFrom = wal.number;
+    wal.bytes = this.#restoreAndGetSize(wal);
+    if (wal.bytes < bytesMin) this.#markLost(wal);
+    else if (this.#firstIntactWal === Infinity) this.#firstIntactWal = wal.number;
   }
 
   /** Returns the size of a WAL. If only its spare name has the whole content, the real name is restored first. */
-  #restoredSize(wal: Wal): number {
+  #restoreAndGetSize(wal: Wal): number {
     const bytes = sizeOf(wal.log);
     if (bytes >= wal.bytes || !this.#isNeeded(wal)) return bytes;
     const spareBytes = sizeOf(wal.spare);
@@ -149,12 +149,12 @@ export class WalGuard {
     return spareBytes;
   }
 
-  #lose(wal: Wal): void {
+  #markLost(wal: Wal): void {
     wal.isLost = true;
-    if (this.#isNeeded(wal)) this.#soundFrom = Infinity;
+    if (this.#isNeeded(wal)) this.#firstIntactWal = Infinity;
   }
 
-  /** Must be asked after the look at the file. Otherwise RocksDB could delete the WAL in between, which would be a false alarm. */
+  /** Whether a WAL has unflushed rows. This must be called after the file was checked. Otherwise RocksDB could delete the WAL in between, which would be a false alarm. */
   #isNeeded(wal: Wal): boolean {
     return wal.number >= this.dependencies.oldestNeeded();
   }
@@ -169,7 +169,7 @@ export class WalGuard {
 }
 
 /** The WALs that have a name with this suffix, oldest first. */
-function walsIn(directory: string, suffix: string): WalNames[] {
+function listWals(directory: string, suffix: string): WalNames[] {
   return readdirSync(directory)
     .filter((name) => name.endsWith(suffix))
     .map((name) => name.slice(0, -suffix.length))

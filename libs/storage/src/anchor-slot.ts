@@ -19,7 +19,7 @@ export const ANCHOR_FORMAT = 1;
 const MAGIC = utf8("QUORANCH");
 const HAS_VOTE = 1;
 const HAS_CHAIN = 2;
-const CHECKSUM_AT = ANCHOR_SLOT_BYTES - 4;
+const CHECKSUM_OFFSET = ANCHOR_SLOT_BYTES - 4;
 
 export type AnchorSlot =
   /** `sequence` rises with each write, so the newer of two slots has the higher one. */
@@ -45,16 +45,20 @@ export function encodeAnchorSlot(sequence: number, record: AnchorRecord): Uint8A
   writeUint64(slot, 64, record.last.term);
   writeUint64(slot, 72, record.last.index);
   writeUint64(slot, 80, chain ?? 0);
-  writeUint32(slot, CHECKSUM_AT, crc32c(slot.subarray(0, CHECKSUM_AT)));
+  writeUint32(slot, CHECKSUM_OFFSET, crc32c(slot.subarray(0, CHECKSUM_OFFSET)));
   return slot;
 }
 
-/** @param slot {@link ANCHOR_SLOT_BYTES}, or fewer if the file is shorter. */
+/**
+ * Decodes one slot of an anchor.
+ *
+ * @param slot {@link ANCHOR_SLOT_BYTES} bytes, or fewer if the file is shorter.
+ */
 export function decodeAnchorSlot(slot: Uint8Array): AnchorSlot {
   if (slot.every((byte) => byte === 0)) return { kind: "empty" };
   if (slot.length !== ANCHOR_SLOT_BYTES || textOf(slot.subarray(0, 8)) !== textOf(MAGIC))
     return { kind: "damaged" };
-  if (readUint32(slot, CHECKSUM_AT) !== crc32c(slot.subarray(0, CHECKSUM_AT))) return { kind: "damaged" };
+  if (readUint32(slot, CHECKSUM_OFFSET) !== crc32c(slot.subarray(0, CHECKSUM_OFFSET))) return { kind: "damaged" };
   const format = readUint32(slot, 8);
   if (format > ANCHOR_FORMAT) return { kind: "newer-format", format };
   const view = new DataView(slot.buffer, slot.byteOffset, slot.byteLength);

@@ -1,6 +1,6 @@
 import type { EntryId, MemberId, Term } from "@quorate/raft";
 
-/** Facts about a member's log on which others may rely. */
+/** The state of a member's log on which other members may rely. */
 export interface AnchorRecord {
   readonly clusterId: bigint;
   readonly memberId: MemberId;
@@ -18,7 +18,7 @@ export interface AnchorRecord {
  * A record of a member's log, kept outside its database. If the write-ahead log is cut or has a flipped bit, RocksDB opens the
  * database without an error and without the last entries. Only a file outside the database can show that.
  *
- * The anchor holds only what was durable before it was written. So a sound log is never behind it: its term is the same or later,
+ * The anchor holds only what was durable before it was written. So an intact log is never behind it: its term is the same or later,
  * and it is at least as long.
  */
 export interface Anchor extends Disposable {

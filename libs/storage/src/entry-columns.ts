@@ -1,22 +1,20 @@
-/*
- * Entries are in two columns that take turns. New entries go to one while compaction removes those of the other; then the emptied column is
- * cleared in one step and gets its turn.
+/**
+ * Entries are in two columns that alternate. New entries go to the active one while compaction removes those of the other. Then the emptied column is cleared in one step, and becomes the active one.
  *
- * In a single column the engine would merge the new entries with the deletions of the old ones again and again, and write each entry four
- * times. This way it writes each one twice.
+ * In a single column the engine would merge the new entries with the deletions of the old ones again and again, and write each entry four times. This way it writes each one twice.
  */
 
 /** `default` is the column that every RocksDB database has. */
 export type EntryColumn = "log" | "default";
 export const ENTRY_COLUMNS: readonly EntryColumn[] = ["log", "default"];
 
-/** Entries from index `from` on are in `column`, earlier ones in the other. */
+/** Says which column is active: entries from index `from` on are in `column`, and earlier ones in the other. */
 export interface ColumnTurn {
   readonly from: number;
   readonly column: EntryColumn;
 }
 
-/** The turn of a new log. */
+/** The active column of a new log. */
 export const FIRST_TURN: ColumnTurn = { from: 0, column: "log" };
 
 export function otherColumn(column: EntryColumn): EntryColumn {
@@ -35,9 +33,9 @@ export interface ColumnSpan {
 }
 
 /** Where the entries from `from` to `to` are, in ascending order. */
-export function spansOf(turn: ColumnTurn, from: number, to: number): readonly ColumnSpan[] {
+export function spansOf(active: ColumnTurn, from: number, to: number): readonly ColumnSpan[] {
   return [
-    { column: otherColumn(turn.column), from, to: Math.min(to, turn.from - 1) },
-    { column: turn.column, from: Math.max(from, turn.from), to },
+    { column: otherColumn(active.column), from, to: Math.min(to, active.from - 1) },
+    { column: active.column, from: Math.max(from, active.from), to },
   ].filter((span) => span.from <= span.to);
 }

@@ -1,4 +1,4 @@
-/** The base class. Other code matches on `code`. */
+/** The base class of all storage errors. Other code matches on `code`. */
 export abstract class StorageError extends Error {
   abstract readonly code: string;
 }

@@ -18,16 +18,22 @@ export class DamagedJsonError extends Error {
 }
 
 /**
+ * Reads and validates a JSON file.
+ *
  * @returns `undefined` if the file is missing.
  * @throws {DamagedJsonError}
  * @throws {StorageFormatError} A newer build wrote the file.
  */
 export function readJsonFile<T>(path: string, kind: JsonFormat<T>): T | undefined {
-  const text = textIn(path);
+  const text = readTextIfExists(path);
   return text === undefined ? undefined : parseStoredJson(text, kind, path);
 }
 
-/** For a file that a member can do without. @returns `undefined` if it is missing, unreadable, corrupt or of a newer build. */
+/**
+ * Reads a JSON file that a member can do without.
+ *
+ * @returns `undefined` if it is missing, unreadable, corrupt or of a newer build.
+ */
 export function readJsonFileIfWhole<T>(path: string, kind: JsonFormat<T>): T | undefined {
   try {
     return readJsonFile(path, kind);
@@ -36,7 +42,12 @@ export function readJsonFileIfWhole<T>(path: string, kind: JsonFormat<T>): T | u
   }
 }
 
-/** @returns `undefined` if the file is missing or corrupt. @throws {StorageFormatError} A newer build wrote it. */
+/**
+ * Reads a JSON file, and treats a corrupt one as missing.
+ *
+ * @returns `undefined` if the file is missing or corrupt.
+ * @throws {StorageFormatError} A newer build wrote it.
+ */
 export function readJsonFileUnlessDamaged<T>(path: string, kind: JsonFormat<T>): T | undefined {
   try {
     return readJsonFile(path, kind);
@@ -46,7 +57,12 @@ export function readJsonFileUnlessDamaged<T>(path: string, kind: JsonFormat<T>):
   }
 }
 
-/** @param name Names the file in errors. @throws As {@link readJsonFile}. */
+/**
+ * Parses and validates the text of a JSON file.
+ *
+ * @param name Names the file in errors.
+ * @throws As {@link readJsonFile}.
+ */
 export function parseStoredJson<T>(text: string, { format, schema }: JsonFormat<T>, name: string): T {
   let content: { readonly format?: unknown } | null;
   try {
@@ -54,10 +70,10 @@ export function parseStoredJson<T>(text: string, { format, schema }: JsonFormat<
   } catch (error) {
     throw new DamagedJsonError(messageOf(error));
   }
-  const found = content?.format ?? 1;
-  if (typeof found !== "number") throw new DamagedJsonError("format: not a number");
-  if (found > format)
-    throw new StorageFormatError(`${name} has format ${found}, and this build reads ${format}`);
+  const storedFormat = content?.format ?? 1;
+  if (typeof storedFormat !== "number") throw new DamagedJsonError("format: not a number");
+  if (storedFormat > format)
+    throw new StorageFormatError(`${name} has format ${storedFormat}, and this build reads ${format}`);
   const result = schema.safeParse(content);
   if (result.success) return result.data;
   const { path, message } = result.error.issues[0]!;
@@ -67,10 +83,10 @@ export function parseStoredJson<T>(text: string, { format, schema }: JsonFormat<
 /** Replaces the file durably, unless it has this content already. */
 export function writeJsonFile(path: string, kind: JsonFormat<unknown>, content: object, mode?: number): void {
   const text = storedJson(kind, content);
-  if (text !== textIn(path)) replaceFile(path, text, mode);
+  if (text !== readTextIfExists(path)) replaceFile(path, text, mode);
 }
 
-/** Returns the text of a file. */
+/** Returns the text of a JSON file with this content and its format number. */
 export function storedJson({ format }: JsonFormat<unknown>, content: object): string {
   return `${jsonWithIds({ format, ...content }, 2)}\n`;
 }
@@ -79,12 +95,12 @@ export function storedJson({ format }: JsonFormat<unknown>, content: object): st
 export function jsonWithIds(content: object, indent?: number): string {
   const replacer = (_key: string, value: unknown): unknown => {
     if (!(value instanceof Map)) return typeof value === "bigint" ? hexId(value) : value;
-    return Object.fromEntries([...(value as Map<bigint, unknown>)].map(([id, one]) => [hexId(id), one]));
+    return Object.fromEntries([...(value as Map<bigint, unknown>)].map(([id, item]) => [hexId(id), item]));
   };
   return JSON.stringify(content, replacer, indent);
 }
 
-function textIn(path: string): string | undefined {
+function readTextIfExists(path: string): string | undefined {
   try {
     return readFileSync(path, "utf8");
   } catch (error) {

@@ -38,7 +38,7 @@ import type {
 } from "./log-storage";
 import { migrateLog } from "./migrations/one-column-log";
 
-/** Room for the row of a full batch of proposals. A batch of the store copies it at once. */
+/** The size of the scratch buffer, which fits the row of a full batch of proposals. The store's batch copies the row at once. */
 const SCRATCH_ROW_BYTES = 1280 * 1024;
 let scratchRow: Uint8Array | undefined;
 
@@ -95,16 +95,16 @@ export class KeyValueLogStorage implements LogStorage {
   static create(
     options: KeyValueLogStorageOptions,
     store: KeyValueStore<LogColumn>,
-    foundation: LogFoundation,
+    bootstrap: LogFoundation,
   ): KeyValueLogStorage {
-    const { identity: present } = new LogReader(options, store).owner();
-    if (present !== undefined) {
+    const { identity: existing } = new LogReader(options, store).owner();
+    if (existing !== undefined) {
       throw new StorageIdentityError(
-        `Cannot create a member in ${options.place}: it holds ${describeMember(present)} already. ` +
+        `Cannot create a member in ${options.place}: it holds ${describeMember(existing)} already. ` +
           `Start that member instead, or choose another directory`,
       );
     }
-    const { identity, configuration } = foundation;
+    const { identity, configuration } = bootstrap;
     const batch = store.batch();
     batch.put("meta", META_KEYS.configuration, configurationRow(META_KEYS.configuration, configuration));
     batch.put("meta", META_KEYS.compacted, numbersRow(META_KEYS.compacted, [0, 0, 0]));
@@ -207,11 +207,11 @@ export class KeyValueLogStorage implements LogStorage {
       const [last] = this.#reader.entries(target, target, 1);
       this.#removeUpTo({ ...last!, configuration });
       const { from, column } = this.#reader.turn;
-      const emptied = target >= from - 1 && otherColumn(column);
-      if (emptied) this.#changeColumn(this.#batch);
+      const emptiedColumn = target >= from - 1 && otherColumn(column);
+      if (emptiedColumn) this.#switchColumn(this.#batch);
       this.#batch.write({ sync: true });
-      // Afterwards, because it is not synced: a crash may leave removed entries there, but never the other way round.
-      if (emptied) this.#store.clearRange(emptied, entryKey(0), entryKey(target + 1));
+      // The clearing comes after the batch, because it is not synced. A crash may then leave removed entries in the column, but never loses entries that the log still has.
+      if (emptiedColumn) this.#store.clearRange(emptiedColumn, entryKey(0), entryKey(target + 1));
     }
     return { at: this.#compacted, chain: this.#compactedChain };
   }
@@ -223,11 +223,11 @@ export class KeyValueLogStorage implements LogStorage {
     });
     if (keepsEntries) return this.#removeUpTo(snapshot);
     if (this.#lastIndex > this.#compacted.index) this.#truncate((this.#compacted.index + 1) as LogIndex);
-    this.#begin(snapshot);
+    this.#setLogStart(snapshot);
     this.#lastIndex = snapshot.index;
   }
 
-  /** The first entry that stays begins a term run, so that the log always has the term of its first entry. */
+  /** Removes the entries up to `head`. The first entry that stays begins a term run, so that the log always has the term of its first entry. */
   #removeUpTo(head: SnapshotHead): void {
     const first = head.index + 1;
     const runs = this.#termRuns.filter((run) => run.index >= first);
@@ -239,18 +239,18 @@ export class KeyValueLogStorage implements LogStorage {
       runs.unshift({ term: runOfFirst.term, index: first as LogIndex });
     }
     this.#termRuns = runs;
-    this.#begin(head);
+    this.#setLogStart(head);
   }
 
   /** New entries go to the other column from now on. */
-  #changeColumn(batch: KeyValueBatch<LogColumn>): void {
-    const turn = { from: this.#lastIndex + 1, column: otherColumn(this.#reader.turn.column) };
-    batch.put("meta", META_KEYS.turn, turnRow(META_KEYS.turn, turn));
-    this.#reader.turn = turn;
+  #switchColumn(batch: KeyValueBatch<LogColumn>): void {
+    const active = { from: this.#lastIndex + 1, column: otherColumn(this.#reader.turn.column) };
+    batch.put("meta", META_KEYS.turn, turnRow(META_KEYS.turn, active));
+    this.#reader.turn = active;
   }
 
   /** Stores the new beginning of the log. */
-  #begin({ term, index, chain, configuration }: SnapshotHead): void {
+  #setLogStart({ term, index, chain, configuration }: SnapshotHead): void {
     this.#batch.put("meta", META_KEYS.compacted, numbersRow(META_KEYS.compacted, [term, index, chain]));
     this.#batch.put(
       "meta",
@@ -261,7 +261,7 @@ export class KeyValueLogStorage implements LogStorage {
     this.#compactedChain = chain;
   }
 
-  /** Deletes key by key, because a batch can't hold a range delete. A conflicting suffix is short. */
+  /** Removes the entries from `from` on. Deletes key by key, because a batch can't hold a range delete. A conflicting suffix is short. */
   #truncate(from: LogIndex): void {
     invariant(from > this.#compacted.index, "only entries after the compacted one are dropped", { from });
     for (let index = from as number; index <= this.#lastIndex; index += 1)
@@ -297,11 +297,11 @@ export class KeyValueLogStorage implements LogStorage {
   }
 }
 
-function assertExpected(place: string, identity: LogIdentity, expected: LogExpectation | undefined): void {
+function assertExpected(location: string, identity: LogIdentity, expected: LogExpectation | undefined): void {
   if (expected === undefined) return;
   if (identity.clusterId === expected.clusterId && identity.memberId === expected.memberId) return;
   throw new StorageIdentityError(
-    `Cannot open the log in ${place}: it holds ${describeMember(identity)}, but member ` +
+    `Cannot open the log in ${location}: it holds ${describeMember(identity)}, but member ` +
       `${hexId(expected.memberId)} of cluster ${hexId(expected.clusterId)} was to be started. ` +
       `Check which data directory belongs to this member`,
   );

@@ -7,7 +7,11 @@
  */
 export interface KeyValueStore<Column extends string = string> extends AsyncDisposable {
   get(column: Column, key: Uint8Array): Uint8Array | undefined;
-  /** One result per key, in order. @throws {StorageCorruptionError} A block doesn't match its checksum. */
+  /**
+   * Returns one result per key, in order.
+   *
+   * @throws {StorageCorruptionError} A block doesn't match its checksum.
+   */
   getMany(column: Column, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[];
   /** The current rows of one column. Later writes don't show. Must be closed. */
   scan(
@@ -16,7 +20,11 @@ export interface KeyValueStore<Column extends string = string> extends AsyncDisp
     to: Uint8Array | undefined,
     options?: KeyValueScanOptions,
   ): KeyValueIterator;
-  /** Reads many rows faster than a scan. @returns `undefined` if it can't read these; then the caller must scan. */
+  /**
+   * Reads many rows faster than a scan, with their keys as strings ("names").
+   *
+   * @returns `undefined` if it can't read these rows. Then the caller must scan.
+   */
   readNamed?(column: Column, scan: NamedScan): NamedRows | undefined;
   /** A new batch for this store. */
   batch(): KeyValueBatch<Column>;
@@ -33,9 +41,9 @@ export interface KeyValueScanOptions {
   readonly expect?: number;
   /** The most bytes to read ahead, for a reader that soon stops. */
   readonly aheadBytesMax?: number;
-  /** `seek` may also go back. For single rows of a whole column in any order, because each seek reads only the next row. */
+  /** Whether `seek` may also go back. It suits single rows of a whole column in any order, because each seek reads only the next row. */
   readonly seeksBack?: boolean;
-  /** The caller will use `load`. */
+  /** Whether the caller will use `load`. */
   readonly loads?: boolean;
 }
 

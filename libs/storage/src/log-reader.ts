@@ -31,7 +31,7 @@ export interface LogReaderOptions {
 export class LogReader {
   readonly #options: LogReaderOptions;
   readonly #store: KeyValueStore<LogColumn>;
-  /** Who changes it in the store changes it here. */
+  /** The active column. Whoever changes it in the store must also change it here. */
   turn: ColumnTurn = FIRST_TURN;
 
   constructor(options: LogReaderOptions, store: KeyValueStore<LogColumn>) {
@@ -39,43 +39,47 @@ export class LogReader {
     this.#store = store;
   }
 
-  /** Both are `undefined` if the store is empty. @throws {StorageFormatError} A newer version wrote the log. */
+  /**
+   * Reads the format and the identity of the log. Both are `undefined` if the store is empty.
+   *
+   * @throws {StorageFormatError} A newer version wrote the log.
+   */
   owner(): { readonly format?: number; readonly identity?: LogIdentity } {
     const row = this.#store.get("meta", META_KEYS.identity);
     if (row === undefined) {
       if ([...ENTRY_COLUMNS, "meta" as const].every((column) => this.#isEmpty(column))) return {};
-      throw this.#corruption("the identity row is missing, but other rows are there");
+      throw this.#corruptionError("the identity row is missing, but other rows are there");
     }
-    const read = identityOf(META_KEYS.identity, row);
-    if (read === undefined) throw this.#corruption("the identity row is corrupt");
-    if (read.format > LOG_FORMAT) {
+    const decoded = identityOf(META_KEYS.identity, row);
+    if (decoded === undefined) throw this.#corruptionError("the identity row is corrupt");
+    if (decoded.format > LOG_FORMAT) {
       throw new StorageFormatError(
-        `Cannot open the log in ${this.#options.place}: it has format ${read.format}, this version reads up to format ` +
+        `Cannot open the log in ${this.#options.place}: it has format ${decoded.format}, this version reads up to format ` +
           `${LOG_FORMAT}. Nothing was changed. Start the version that wrote it, or a newer one`,
       );
     }
-    return read;
+    return decoded;
   }
 
-  /** The incarnation in the result is the next one. The caller must store it. */
+  /** Reads all that a start needs. The incarnation in the result is the next one, and the caller must store it. */
   start(identity: LogIdentity): LogStart {
-    this.turn = this.#meta("turn", turnOf);
-    const [incarnation = 0] = this.#meta("incarnation", (key, row) => numbersOf(key, row, 1));
-    const [term = 0, index = 0, compactedChain = 0] = this.#meta("compacted", (key, row) =>
+    this.turn = this.#readMeta("turn", turnOf);
+    const [incarnation = 0] = this.#readMeta("incarnation", (key, row) => numbersOf(key, row, 1));
+    const [term = 0, index = 0, compactedChain = 0] = this.#readMeta("compacted", (key, row) =>
       numbersOf(key, row, 3),
     );
     const compacted = { term: term as Term, index: index as LogIndex };
-    const termRuns = this.#termRuns(compacted);
-    const hardState = this.#meta("hardState", hardStateOf);
+    const termRuns = this.#readTermRuns(compacted);
+    const hardState = this.#readMeta("hardState", hardStateOf);
     return {
       identity,
       incarnation: incarnation + 1,
       hardState,
-      configuration: this.#meta("configuration", configurationOf),
+      configuration: this.#readMeta("configuration", configurationOf),
       compacted,
       compactedChain,
       termRuns,
-      tail: this.#tail(compacted, termRuns, hardState.commit),
+      tail: this.#readTail(compacted, termRuns, hardState.commit),
       anchored: this.#store.get("meta", META_KEYS.anchored) !== undefined,
     };
   }
@@ -90,8 +94,8 @@ export class LogReader {
       using rows = this.#store.scan(span.column, first, end, { expect: span.to - span.from + 1 });
       for (let index = span.from; index <= span.to; index += 1) {
         const row = rows.next();
-        const entry = row === undefined ? undefined : this.#entry(row.key, row.value);
-        if (entry?.index !== index) throw this.#corruption(`log entry ${index} is missing`);
+        const entry = row === undefined ? undefined : this.#decodeEntry(row.key, row.value);
+        if (entry?.index !== index) throw this.#corruptionError(`log entry ${index} is missing`);
         bytes += entry.data.length;
         if (entries.length > 0 && bytes > bytesMax) return entries;
         entries.push(entry);
@@ -104,18 +108,18 @@ export class LogReader {
    * Reads backwards from the last entry up to `tailBytesMax`, so that a long log doesn't slow down a start. Raft must
    * see all uncommitted entries, to know whether one changes the voters. Leaders limit their size.
    */
-  #tail(compacted: EntryId, termRuns: readonly EntryId[], commit: LogIndex): readonly Entry[] {
+  #readTail(compacted: EntryId, termRuns: readonly EntryId[], commit: LogIndex): readonly Entry[] {
     const newestFirst: Entry[] = [];
     let bytes = 0;
     let run = termRuns.length - 1;
     let expectedIndex: number | undefined;
-    for (const entry of this.#backwards(compacted)) {
+    for (const entry of this.#entriesNewestFirst(compacted)) {
       expectedIndex ??= Math.max(entry.index, termRuns.at(-1)?.index ?? 0);
-      if (entry.index !== expectedIndex) throw this.#corruption(`log entry ${expectedIndex} is missing`);
+      if (entry.index !== expectedIndex) throw this.#corruptionError(`log entry ${expectedIndex} is missing`);
       expectedIndex -= 1;
       while (run >= 0 && termRuns[run]!.index > entry.index) run -= 1;
       if (termRuns[run]?.term !== entry.term) {
-        throw this.#corruption(
+        throw this.#corruptionError(
           `log entry ${entry.index} of term ${entry.term} does not fit the recorded terms`,
         );
       }
@@ -125,53 +129,53 @@ export class LogReader {
       newestFirst.push(entry);
     }
     const missing = expectedIndex ?? termRuns.at(-1)?.index ?? compacted.index;
-    if (missing > compacted.index) throw this.#corruption(`log entry ${missing} is missing`);
+    if (missing > compacted.index) throw this.#corruptionError(`log entry ${missing} is missing`);
     return newestFirst.reverse();
   }
 
   /** All entries after `compacted`. Removed entries may still be in the columns. */
-  *#backwards(compacted: EntryId): Generator<Entry> {
+  *#entriesNewestFirst(compacted: EntryId): Generator<Entry> {
     const spans = spansOf(this.turn, compacted.index + 1, Number.MAX_SAFE_INTEGER - 1);
     for (const { column, from, to } of spans.toReversed()) {
       using rows = this.#store.scan(column, entryKey(from), entryKey(to + 1), { reverse: true });
-      for (let row = rows.next(); row !== undefined; row = rows.next()) yield this.#entry(row.key, row.value);
+      for (let row = rows.next(); row !== undefined; row = rows.next()) yield this.#decodeEntry(row.key, row.value);
     }
   }
 
-  #termRuns(compacted: EntryId): readonly EntryId[] {
+  #readTermRuns(compacted: EntryId): readonly EntryId[] {
     const runs: EntryId[] = [];
     using rows = this.#store.scan("meta", TERM_RUN_RANGE.from, TERM_RUN_RANGE.to);
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       const run = termRunOf(row.key, row.value);
-      if (run === undefined) throw this.#corruption("a term run row is corrupt");
+      if (run === undefined) throw this.#corruptionError("a term run row is corrupt");
       const before = runs.at(-1);
       if (run.term <= (before?.term ?? 0)) {
-        throw this.#corruption(`term ${run.term} from index ${run.index} on does not rise`);
+        throw this.#corruptionError(`term ${run.term} from index ${run.index} on does not rise`);
       }
       if (before === undefined && run.index !== compacted.index + 1) {
-        throw this.#corruption(`the term of log entry ${compacted.index + 1} is not recorded`);
+        throw this.#corruptionError(`the term of log entry ${compacted.index + 1} is not recorded`);
       }
       runs.push(run);
     }
     return runs;
   }
 
-  #entry(key: Uint8Array, row: Uint8Array): Entry {
+  #decodeEntry(key: Uint8Array, row: Uint8Array): Entry {
     const entry = entryOf(key, row);
     if (entry !== undefined) return entry;
     const index = key.length === 8 ? Number(Buffer.from(key).readBigUInt64BE()) : "with an unreadable key";
-    throw this.#corruption(`log entry ${index} is corrupt: its checksum does not fit`);
+    throw this.#corruptionError(`log entry ${index} is corrupt: its checksum does not fit`);
   }
 
-  #meta<Read>(
+  #readMeta<Read>(
     name: keyof typeof META_KEYS,
-    read: (key: Uint8Array, row: Uint8Array) => Read | undefined,
+    decode: (key: Uint8Array, row: Uint8Array) => Read | undefined,
   ): Read {
     const key = META_KEYS[name];
     const row = this.#store.get("meta", key);
-    if (row === undefined) throw this.#corruption(`the ${name} row is missing`);
-    const value = read(key, row);
-    if (value === undefined) throw this.#corruption(`the ${name} row is corrupt`);
+    if (row === undefined) throw this.#corruptionError(`the ${name} row is missing`);
+    const value = decode(key, row);
+    if (value === undefined) throw this.#corruptionError(`the ${name} row is corrupt`);
     return value;
   }
 
@@ -180,9 +184,9 @@ export class LogReader {
     return rows.next() === undefined;
   }
 
-  #corruption(what: string): StorageCorruptionError {
+  #corruptionError(problem: string): StorageCorruptionError {
     return new StorageCorruptionError(
-      `Cannot trust the log in ${this.#options.place}: ${what}. ` +
+      `Cannot trust the log in ${this.#options.place}: ${problem}. ` +
         `Do not delete or edit files in it. If the cluster serves without this member, replace it by a new one`,
     );
   }

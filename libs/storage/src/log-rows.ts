@@ -75,7 +75,11 @@ export function termRunKey(index: number): Uint8Array {
   return concatBytes([TERM_RUN_PREFIX, entryKey(index)]);
 }
 
-/** @param scratch Holds the row if it is large enough. New memory costs more than filling it. */
+/**
+ * Encodes a log entry as a row.
+ *
+ * @param scratch Holds the row if it is large enough. New memory costs more than filling it.
+ */
 export function entryRow(key: Uint8Array, entry: Entry, scratch?: Uint8Array): Uint8Array {
   const length = CHECKSUM_BYTES + ENTRY_HEADER_BYTES + entry.data.length;
   const row =
@@ -84,12 +88,16 @@ export function entryRow(key: Uint8Array, entry: Entry, scratch?: Uint8Array): U
   row[12] = ENTRY_TYPES.indexOf(entry.type);
   writeUint64(row, 13, entry.chain);
   row.set(entry.data, 21);
-  return sealRow(key, row);
+  return addChecksum(key, row);
 }
 
-/** @returns `undefined` if the row is corrupt. `data` is a view into `row`. */
+/**
+ * Decodes the row of a log entry. The entry's `data` is a view into `row`.
+ *
+ * @returns `undefined` if the row is corrupt.
+ */
 export function entryOf(key: Uint8Array, row: Uint8Array): Entry | undefined {
-  const body = openRow(key, row);
+  const body = verifiedBody(key, row);
   if (body === undefined || body.length < ENTRY_HEADER_BYTES || key.length !== 8) return undefined;
   const type = ENTRY_TYPES[body[8]!];
   if (type === undefined) return undefined;
@@ -104,15 +112,19 @@ export function entryOf(key: Uint8Array, row: Uint8Array): Entry | undefined {
 
 export function numbersRow(key: Uint8Array, numbers: readonly number[]): Uint8Array {
   const row = new Uint8Array(CHECKSUM_BYTES + 8 * numbers.length);
-  numbers.forEach((number, at) => writeUint64(row, CHECKSUM_BYTES + 8 * at, number));
-  return sealRow(key, row);
+  numbers.forEach((number, position) => writeUint64(row, CHECKSUM_BYTES + 8 * position, number));
+  return addChecksum(key, row);
 }
 
-/** @returns `undefined` if the row is corrupt or doesn't hold `count` numbers. */
+/**
+ * Decodes a row of 64-bit numbers.
+ *
+ * @returns `undefined` if the row is corrupt or doesn't hold `count` numbers.
+ */
 export function numbersOf(key: Uint8Array, row: Uint8Array, count: number): readonly number[] | undefined {
-  const body = openRow(key, row);
+  const body = verifiedBody(key, row);
   if (body?.length !== 8 * count) return undefined;
-  return Array.from({ length: count }, (_, at) => readUint64(body, 8 * at));
+  return Array.from({ length: count }, (_, position) => readUint64(body, 8 * position));
 }
 
 export function turnRow(key: Uint8Array, { from, column }: ColumnTurn): Uint8Array {
@@ -120,8 +132,8 @@ export function turnRow(key: Uint8Array, { from, column }: ColumnTurn): Uint8Arr
 }
 
 export function turnOf(key: Uint8Array, row: Uint8Array): ColumnTurn | undefined {
-  const [from = 0, at = 0] = numbersOf(key, row, 2) ?? [0, -1];
-  const column = ENTRY_COLUMNS[at];
+  const [from = 0, columnNumber = 0] = numbersOf(key, row, 2) ?? [0, -1];
+  const column = ENTRY_COLUMNS[columnNumber];
   return column && { from, column };
 }
 
@@ -136,11 +148,11 @@ export function hardStateRow(key: Uint8Array, state: HardState): Uint8Array {
   writeUint64(row, 4, state.term);
   writeUint64(row, 12, state.commit);
   if (state.vote !== undefined) viewOf(row).setBigUint64(20, state.vote);
-  return sealRow(key, row);
+  return addChecksum(key, row);
 }
 
 export function hardStateOf(key: Uint8Array, row: Uint8Array): HardState | undefined {
-  const body = openRow(key, row);
+  const body = verifiedBody(key, row);
   if (body?.length !== 16 && body?.length !== 24) return undefined;
   return {
     term: readUint64(body, 0) as Term,
@@ -154,39 +166,39 @@ export function configurationRow(key: Uint8Array, configuration: Configuration):
   const row = new Uint8Array(
     CHECKSUM_BYTES + groups.reduce((bytes, group) => bytes + 4 + 8 * group.length, 0),
   );
-  let at = CHECKSUM_BYTES;
+  let offset = CHECKSUM_BYTES;
   for (const group of groups) {
-    writeUint32(row, at, group.length);
-    at += 4;
+    writeUint32(row, offset, group.length);
+    offset += 4;
     for (const id of group) {
-      viewOf(row).setBigUint64(at, id);
-      at += 8;
+      viewOf(row).setBigUint64(offset, id);
+      offset += 8;
     }
   }
-  return sealRow(key, row);
+  return addChecksum(key, row);
 }
 
 export function configurationOf(key: Uint8Array, row: Uint8Array): Configuration | undefined {
-  const body = openRow(key, row);
+  const body = verifiedBody(key, row);
   if (body === undefined) return undefined;
   const groups: MemberId[][] = [];
-  let at = 0;
+  let offset = 0;
   for (let group = 0; group < 3; group += 1) {
-    if (at + 4 > body.length) return undefined;
-    const count = readUint32(body, at);
-    at += 4;
-    if (at + 8 * count > body.length) return undefined;
-    const start = at;
+    if (offset + 4 > body.length) return undefined;
+    const count = readUint32(body, offset);
+    offset += 4;
+    if (offset + 8 * count > body.length) return undefined;
+    const start = offset;
     groups.push(
       Array.from({ length: count }, (_, n) => viewOf(body).getBigUint64(start + 8 * n) as MemberId),
     );
-    at += 8 * count;
+    offset += 8 * count;
   }
   const [incoming = [], outgoing = [], learners = []] = groups;
-  return at === body.length ? { incoming, outgoing, learners } : undefined;
+  return offset === body.length ? { incoming, outgoing, learners } : undefined;
 }
 
-/** JSON, so that an operator can read it with any tool. Ids are in hex, because JSON numbers would lose digits. */
+/** Encodes the identity as JSON, so that an operator can read it with any tool. Ids are in hex, because JSON numbers would lose digits. */
 export function identityRow(key: Uint8Array, identity: LogIdentity, format: number): Uint8Array {
   const json = JSON.stringify({
     format,
@@ -195,16 +207,16 @@ export function identityRow(key: Uint8Array, identity: LogIdentity, format: numb
     memberId: hexId(identity.memberId),
     refoundedFrom: identity.refoundedFrom === undefined ? undefined : hexId(identity.refoundedFrom),
   });
-  return sealRow(key, concatBytes([new Uint8Array(CHECKSUM_BYTES), utf8(json)]));
+  return addChecksum(key, concatBytes([new Uint8Array(CHECKSUM_BYTES), utf8(json)]));
 }
 
 export function identityOf(
   key: Uint8Array,
   row: Uint8Array,
 ): { readonly format: number; readonly identity: LogIdentity } | undefined {
-  const body = openRow(key, row);
+  const body = verifiedBody(key, row);
   if (body === undefined) return undefined;
-  // The checksum fits, so identityRow wrote this. Later formats must keep these fields.
+  // The checksum fits, so `encodeIdentityRow` wrote this. Later formats must keep these fields.
   const { format, clusterId, clusterName, memberId, memberName, directoryId, refoundedFrom } = JSON.parse(
     textOf(body),
   ) as { readonly [field in keyof LogIdentity]: string } & { readonly format: number };
@@ -214,13 +226,17 @@ export function identityOf(
 }
 
 /** Writes the checksum into the first bytes of a finished row. */
-function sealRow(key: Uint8Array, row: Uint8Array): Uint8Array {
+function addChecksum(key: Uint8Array, row: Uint8Array): Uint8Array {
   writeUint32(row, 0, crc32(row.subarray(CHECKSUM_BYTES), crc32(key)));
   return row;
 }
 
-/** @returns The bytes after the checksum; `undefined` if the checksum doesn't fit key and row. */
-function openRow(key: Uint8Array, row: Uint8Array): Uint8Array | undefined {
+/**
+ * Verifies a row's checksum.
+ *
+ * @returns The bytes after the checksum, or `undefined` if the checksum doesn't fit key and row.
+ */
+function verifiedBody(key: Uint8Array, row: Uint8Array): Uint8Array | undefined {
   if (row.length < CHECKSUM_BYTES) return undefined;
   const body = row.subarray(CHECKSUM_BYTES);
   return readUint32(row, 0) === crc32(body, crc32(key)) ? body : undefined;

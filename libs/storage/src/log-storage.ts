@@ -67,7 +67,11 @@ export interface LogStorage extends AsyncDisposable {
   readonly extent: LogExtent;
   /** Approximate bytes on disk; 0 in memory. */
   sizeBytes(): number;
-  /** The last durable entry. @throws {StorageCorruptionError} It is unreadable. */
+  /**
+   * The last durable entry.
+   *
+   * @throws {StorageCorruptionError} It is unreadable.
+   */
   readonly last: LogPosition;
   /**
    * Stores, durably, that this log has an anchor. Call it after the anchor was written.

@@ -21,7 +21,7 @@ export interface MemoryDiskUser {
 }
 
 export interface MemoryDiskOptions {
-  /** The number of synced states that are kept for {@link MemoryDisk.rot}. Default 0. */
+  /** The number of synced states that are kept for {@link MemoryDisk.loseSyncs}. Default 0. */
   readonly syncedKept?: number;
 }
 
@@ -81,12 +81,12 @@ export class MemoryDisk<Column extends string = string> {
   }
 
   /**
-   * Every write fails until the next crash or {@link mend}, as on a full or broken disk.
+   * Every write fails until the next crash or {@link stopFailing}, as on a full or broken disk.
    *
-   * @param firstReaches True: the first failed write is stored anyway, unsynced. Its writer can't know that.
+   * @param storesFirstWrite True: the first failed write is stored anyway, unsynced. Its writer can't know that.
    */
-  failWrites(firstReaches: boolean): void {
-    this.#failing = firstReaches ? "first-reaches" : "yes";
+  failWrites(storesFirstWrite: boolean): void {
+    this.#failing = storesFirstWrite ? "first-reaches" : "yes";
   }
 
   /** Writes succeed again. */
@@ -94,7 +94,7 @@ export class MemoryDisk<Column extends string = string> {
     this.#failing = "no";
   }
 
-  /** The number of synced states that {@link rot} can remove. */
+  /** The number of synced states that {@link loseSyncs} can remove. */
   get syncedKept(): number {
     return this.#synced.length;
   }
@@ -115,7 +115,11 @@ export class MemoryDisk<Column extends string = string> {
     this.#unsynced = [];
   }
 
-  /** Opens the disk for one user. @throws {StorageLockedError} It is already open. */
+  /**
+   * Opens the disk for one user.
+   *
+   * @throws {StorageLockedError} It is already open.
+   */
   lock(user: MemoryDiskUser): void {
     if (this.#user !== undefined)
       throw new StorageLockedError("Cannot open the memory disk: it is open already");
@@ -156,12 +160,15 @@ export class MemoryDisk<Column extends string = string> {
     this.#unsynced.push(operations);
     if (this.#unsynced.length <= UNSYNCED_BATCHES_MAX) return;
     // Moves half of them at a time, because each move shifts the array.
-    const reached = this.#unsynced.splice(0, UNSYNCED_BATCHES_MAX / 2);
-    for (const batch of reached) applyAll(this.#durable, batch);
+    const flushed = this.#unsynced.splice(0, UNSYNCED_BATCHES_MAX / 2);
+    for (const batch of flushed) applyAll(this.#durable, batch);
   }
 
   #sync(): void {
-    if (this.#syncedMax > 0 && this.#synced.push(this.#durable) > this.#syncedMax) this.#synced.shift();
+    if (this.#syncedMax > 0) {
+      this.#synced.push(this.#durable);
+      if (this.#synced.length > this.#syncedMax) this.#synced.shift();
+    }
     this.#durable = cloneTrees(this.#current);
     this.#unsynced = [];
   }
@@ -186,5 +193,6 @@ function cloneTrees<Column extends string>(trees: ReadonlyMap<Column, MemoryTree
 }
 
 function compareKeys(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
+  if (a === b) return 0;
+  return a < b ? -1 : 1;
 }

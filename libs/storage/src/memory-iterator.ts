@@ -32,7 +32,7 @@ export class MemoryIterator implements KeyValueIterator {
     const row = this.#rows.next();
     if (row.done === true) return undefined;
     const [key, value] = row.value;
-    if (!this.#within(key)) {
+    if (!this.#isInRange(key)) {
       this.#rows = [][Symbol.iterator]();
       return undefined;
     }
@@ -50,7 +50,8 @@ export class MemoryIterator implements KeyValueIterator {
       if (key <= (this.#lastKey ?? from)) return;
       this.#rows = tree.entries(key);
     } else {
-      if (this.#lastKey === undefined ? to !== undefined && key >= to : key >= this.#lastKey) return;
+      const end = this.#lastKey ?? to;
+      if (end !== undefined && key >= end) return;
       this.#rows = tree.entriesReversed(key);
     }
   }
@@ -59,7 +60,7 @@ export class MemoryIterator implements KeyValueIterator {
     this.#tree = undefined;
   }
 
-  #within(key: string): boolean {
+  #isInRange(key: string): boolean {
     const { from, to, reverse = false } = this.#options;
     return reverse ? key >= from : to === undefined || key < to;
   }

@@ -10,11 +10,19 @@ import { StorageFormatError } from "./errors";
 
 /** Holds the two slots of an anchor, one after the other. */
 export interface AnchorMedium extends Disposable {
-  /** For error texts: usually a path. */
+  /** Where the anchor is, for error texts: usually a path. */
   readonly place: string;
-  /** @returns All bytes; none if nothing was ever written. */
+  /**
+   * Returns all bytes, or none if nothing was ever written.
+   *
+   * @returns All bytes; none if nothing was ever written.
+   */
   read(): Uint8Array;
-  /** The bytes are durable when it returns. @throws {StorageWriteError} */
+  /**
+   * Writes bytes, which are durable when it returns.
+   *
+   * @throws {StorageWriteError}
+   */
   write(offset: number, bytes: Uint8Array): void;
 }
 
@@ -30,27 +38,31 @@ export class SlottedAnchor implements Anchor {
   readonly #medium: AnchorMedium;
   #sequence: number;
   /** The slot to write next. */
-  #next: number;
+  #nextSlot: number;
 
   private constructor(medium: AnchorMedium, slots: readonly AnchorSlot[]) {
     this.#medium = medium;
     let newest = -1;
     let sequence = 0;
-    let found: AnchorRecord | undefined;
-    slots.forEach((slot, at) => {
+    let newestRecord: AnchorRecord | undefined;
+    slots.forEach((slot, slotIndex) => {
       if (slot.kind === "record" && slot.sequence > sequence) {
-        newest = at;
+        newest = slotIndex;
         sequence = slot.sequence;
-        found = slot.record;
+        newestRecord = slot.record;
       }
     });
-    this.found = found;
+    this.found = newestRecord;
     this.damagedSlots = slots.filter(({ kind }) => kind === "damaged").length;
     this.#sequence = sequence;
-    this.#next = newest === 0 ? 1 : 0;
+    this.#nextSlot = newest === 0 ? 1 : 0;
   }
 
-  /** @throws {StorageFormatError} A newer version wrote it. Nothing was changed. */
+  /**
+   * Reads both slots, and opens the anchor.
+   *
+   * @throws {StorageFormatError} A newer version wrote it. Nothing was changed.
+   */
   static open(medium: AnchorMedium): SlottedAnchor {
     const bytes = medium.read();
     const slots = SLOTS.map((slot) =>
@@ -68,8 +80,8 @@ export class SlottedAnchor implements Anchor {
 
   write(record: AnchorRecord): void {
     this.#sequence += 1;
-    this.#medium.write(this.#next * ANCHOR_SLOT_BYTES, encodeAnchorSlot(this.#sequence, record));
-    this.#next = 1 - this.#next;
+    this.#medium.write(this.#nextSlot * ANCHOR_SLOT_BYTES, encodeAnchorSlot(this.#sequence, record));
+    this.#nextSlot = 1 - this.#nextSlot;
   }
 
   [Symbol.dispose](): void {

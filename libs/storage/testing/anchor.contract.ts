@@ -20,26 +20,26 @@ const record = (index: number, vote?: bigint, chain?: number): AnchorRecord => (
 });
 
 /** Tests that every {@link Anchor} must pass. Call it at the top level of a spec file. */
-export function anchorContract(name: string, newPlace: () => Promise<AnchorPlace>): void {
+export function anchorContract(name: string, newFixture: () => Promise<AnchorPlace>): void {
   describe(`${name} as an Anchor`, () => {
-    let place: AnchorPlace;
-    beforeEach(async () => (place = await newPlace()));
+    let fixture: AnchorPlace;
+    beforeEach(async () => (fixture = await newFixture()));
 
     const write = (...records: readonly AnchorRecord[]): void => {
-      using anchor = place.open();
+      using anchor = fixture.open();
       for (const each of records) anchor.write(each);
     };
-    const found = (): AnchorRecord | undefined => {
-      using anchor = place.open();
+    const readRecord = (): AnchorRecord | undefined => {
+      using anchor = fixture.open();
       return anchor.found;
     };
     const damagedSlots = (): number => {
-      using anchor = place.open();
+      using anchor = fixture.open();
       return anchor.damagedSlots;
     };
 
     it("is empty before the first write", () => {
-      expect(found()).toBeUndefined();
+      expect(readRecord()).toBeUndefined();
       expect(damagedSlots()).toBe(0);
     });
 
@@ -50,47 +50,47 @@ export function anchorContract(name: string, newPlace: () => Promise<AnchorPlace
     ])("returns a record %s", (_what, written) => {
       write(written);
 
-      expect(found()).toEqual(written);
+      expect(readRecord()).toEqual(written);
     });
 
     it("returns the newest of many records, after any number of starts", () => {
       write(record(1), record(2), record(3));
-      expect(found()).toEqual(record(3));
+      expect(readRecord()).toEqual(record(3));
       write(record(4));
-      expect(found()).toEqual(record(4));
+      expect(readRecord()).toEqual(record(4));
       write(record(5), record(6));
-      expect(found()).toEqual(record(6));
+      expect(readRecord()).toEqual(record(6));
     });
 
     it.each([0, 50, 100, 4000, ANCHOR_SLOT_BYTES - 1])(
       "returns the record before if byte %i of the newest slot is corrupt, and then overwrites the corruption",
       async (offset) => {
         write(record(1), record(2), record(3)); // the third is in the first slot
-        await place.flip(offset);
+        await fixture.flip(offset);
 
-        expect(found()).toEqual(record(2));
+        expect(readRecord()).toEqual(record(2));
         expect(damagedSlots()).toBe(1);
 
         write(record(4));
-        expect(found()).toEqual(record(4));
+        expect(readRecord()).toEqual(record(4));
         expect(damagedSlots()).toBe(0);
       },
     );
 
     it("ignores corruption to the older slot", async () => {
       write(record(1), record(2), record(3));
-      await place.flip(ANCHOR_SLOT_BYTES + 20);
+      await fixture.flip(ANCHOR_SLOT_BYTES + 20);
 
-      expect(found()).toEqual(record(3));
+      expect(readRecord()).toEqual(record(3));
       expect(damagedSlots()).toBe(1);
     });
 
     it("has no record but reports corruption if both slots are corrupt", async () => {
       write(record(1), record(2));
-      await place.flip(30);
-      await place.flip(ANCHOR_SLOT_BYTES + 30);
+      await fixture.flip(30);
+      await fixture.flip(ANCHOR_SLOT_BYTES + 30);
 
-      expect(found()).toBeUndefined();
+      expect(readRecord()).toBeUndefined();
       expect(damagedSlots()).toBe(2);
     });
   });

@@ -12,16 +12,16 @@ export interface KeyValueStorePlace {
 /**
  * Tests that every {@link KeyValueStore} must pass. Call it at the top level of a spec file.
  *
- * @param newPlace Makes an empty place. Called once per test.
+ * @param newFixture Makes an empty fixture. Called once per test.
  */
-export function keyValueStoreContract(name: string, newPlace: () => Promise<KeyValueStorePlace>): void {
+export function keyValueStoreContract(name: string, newFixture: () => Promise<KeyValueStorePlace>): void {
   describe(`${name} as a KeyValueStore`, () => {
-    let place: KeyValueStorePlace;
+    let fixture: KeyValueStorePlace;
     let store: KeyValueStore<ContractColumn>;
 
     beforeEach(async () => {
-      place = await newPlace();
-      store = await place.open();
+      fixture = await newFixture();
+      store = await fixture.open();
     });
 
     afterEach(async () => {
@@ -39,7 +39,7 @@ export function keyValueStoreContract(name: string, newPlace: () => Promise<KeyV
     };
     const keys = (from: string, to?: string, options?: KeyValueScanOptions): string => {
       using rows = store.scan("one", utf8(from), to === undefined ? undefined : utf8(to), options);
-      return restOf(rows);
+      return remainingKeys(rows);
     };
 
     describe("reads", () => {
@@ -53,9 +53,9 @@ export function keyValueStoreContract(name: string, newPlace: () => Promise<KeyV
       it("answers many keys in the requested order, with undefined for missing ones", () => {
         put("one", { a: "1", b: "2" });
 
-        const answers = store.getMany("one", [utf8("b"), utf8("x"), utf8("a"), utf8("b")]);
+        const values = store.getMany("one", [utf8("b"), utf8("x"), utf8("a"), utf8("b")]);
 
-        expect(answers.map((value) => value && textOf(value))).toEqual(["2", undefined, "1", "2"]);
+        expect(values.map((value) => value && textOf(value))).toEqual(["2", undefined, "1", "2"]);
         expect(store.getMany("one", [])).toEqual([]);
       });
 
@@ -87,9 +87,9 @@ export function keyValueStoreContract(name: string, newPlace: () => Promise<KeyV
           ["the value", 1, size - 1],
           ["both", size >> 1, size - (size >> 1)],
         ])("are read and scanned completely, beside small ones: %s", (_what, keyBytes, valueBytes) => {
-          const rows = [1, 2, 3].map((at) => {
-            const key = new Uint8Array(at === 2 ? keyBytes : 1).fill(at);
-            return { key, value: new Uint8Array(at === 2 ? valueBytes : 1).fill(at + 3) };
+          const rows = [1, 2, 3].map((rowNumber) => {
+            const key = new Uint8Array(rowNumber === 2 ? keyBytes : 1).fill(rowNumber);
+            return { key, value: new Uint8Array(rowNumber === 2 ? valueBytes : 1).fill(rowNumber + 3) };
           });
           const batch = store.batch();
           for (const { key, value } of rows) batch.put("one", key, value);
@@ -106,7 +106,7 @@ export function keyValueStoreContract(name: string, newPlace: () => Promise<KeyV
             "one",
             rows.map(({ key }) => key),
           );
-          expect(rows.map(({ value }, at) => isSame(many[at], value))).toEqual([true, true, true]);
+          expect(rows.map(({ value }, position) => isSame(many[position], value))).toEqual([true, true, true]);
           for (const reverse of [false, true]) {
             using scanned = store.scan("one", EMPTY_BYTES, undefined, { reverse });
             for (const { key, value } of reverse ? rows.toReversed() : rows) {
@@ -242,16 +242,16 @@ export function keyValueStoreContract(name: string, newPlace: () => Promise<KeyV
         using up = store.scan("two", EMPTY_BYTES, undefined);
         using down = store.scan("two", EMPTY_BYTES, undefined, { reverse: true });
 
-        expect(rowsOf(up).map(({ key }) => [...key])).toEqual(ordered);
-        expect(rowsOf(down).map(({ key }) => [...key])).toEqual([...ordered].reverse());
+        expect(readAllRows(up).map(({ key }) => [...key])).toEqual(ordered);
+        expect(readAllRows(down).map(({ key }) => [...key])).toEqual([...ordered].reverse());
       });
 
       it("return values, or empty ones for keys only", () => {
         using rows = store.scan("one", utf8("a"), undefined);
         using keysOnly = store.scan("one", utf8("a"), undefined, { keysOnly: true });
 
-        expect(rowsOf(rows).map(({ value }) => textOf(value))).toEqual(["1", "2", "3", "4", "5"]);
-        expect(rowsOf(keysOnly).map(({ value }) => value.length)).toEqual([0, 0, 0, 0, 0]);
+        expect(readAllRows(rows).map(({ value }) => textOf(value))).toEqual(["1", "2", "3", "4", "5"]);
+        expect(readAllRows(keysOnly).map(({ value }) => value.length)).toEqual([0, 0, 0, 0, 0]);
       });
 
       it("show the rows as they were at the beginning", () => {
@@ -266,12 +266,12 @@ export function keyValueStoreContract(name: string, newPlace: () => Promise<KeyV
         batch.write({ sync: false });
         store.clearRange("one", utf8("d"), utf8("e"));
 
-        expect(rowsOf(rows).map(({ key, value }) => `${textOf(key)}=${textOf(value)}`)).toEqual([
+        expect(readAllRows(rows).map(({ key, value }) => `${textOf(key)}=${textOf(value)}`)).toEqual([
           "ba=3",
           "c=4",
           "d=5",
         ]);
-        expect(restOf(backwards)).toBe("d c ba b a");
+        expect(remainingKeys(backwards)).toBe("d c ba b a");
         expect(keys("")).toBe("a b bb c");
       });
 
@@ -326,11 +326,11 @@ export function keyValueStoreContract(name: string, newPlace: () => Promise<KeyV
         batch.del("one", utf8("n0400"));
         batch.write({ sync: false });
 
-        const found = ["n0400", "n0002", "z", "n0798", "n0002", "n0001"].map((key) => {
+        const foundKeys = ["n0400", "n0002", "z", "n0798", "n0002", "n0001"].map((key) => {
           rows.seek(utf8(key));
           return nextKey(rows);
         });
-        expect(found).toEqual(
+        expect(foundKeys).toEqual(
           reverse
             ? ["n0400", "n0002", "n0798", "n0798", "n0002", "n0000"]
             : ["n0400", "n0002", undefined, "n0798", "n0002", "n0002"],
@@ -448,13 +448,13 @@ export function keyValueStoreContract(name: string, newPlace: () => Promise<KeyV
       store.clearRange("one", utf8("b"), utf8("c"));
       await store[Symbol.asyncDispose]();
 
-      store = await place.open();
+      store = await fixture.open();
 
       expect([get("a"), get("b"), get("a", "two")]).toEqual(["1", undefined, "3"]);
     });
 
     it("can be opened only once at a time", async () => {
-      await expect(place.open()).rejects.toMatchObject({ code: "storage-locked" });
+      await expect(fixture.open()).rejects.toMatchObject({ code: "storage-locked" });
     });
 
     it("refuses every call after `close`, and can be closed twice", async () => {
@@ -477,14 +477,14 @@ export function keyValueStoreContract(name: string, newPlace: () => Promise<KeyV
   });
 }
 
-function rowsOf(rows: KeyValueIterator): { readonly key: Uint8Array; readonly value: Uint8Array }[] {
+function readAllRows(rows: KeyValueIterator): { readonly key: Uint8Array; readonly value: Uint8Array }[] {
   const all = [];
   for (let row = rows.next(); row !== undefined; row = rows.next()) all.push(row);
   return all;
 }
 
-function restOf(rows: KeyValueIterator): string {
-  return rowsOf(rows)
+function remainingKeys(rows: KeyValueIterator): string {
+  return readAllRows(rows)
     .map(({ key }) => textOf(key))
     .join(" ");
 }

@@ -7,7 +7,7 @@ import type { LogIdentity, LogStorage, LogWrite } from "../src/log-storage";
 
 /** A directory or disk for the log of one member. */
 export interface LogStoragePlace {
-  create(foundation: LogFoundation): Promise<LogStorage>;
+  create(bootstrap: LogFoundation): Promise<LogStorage>;
   open(expected?: LogExpectation, options?: { readonly tailBytesMax: number }): Promise<LogStorage>;
   /** Changes one byte of a row, or deletes the row. The log must be closed. */
   damage(column: LogColumn, key: Uint8Array, how: "flip" | "delete"): Promise<void>;
@@ -29,16 +29,16 @@ const configuration: Configuration = {
 /**
  * Tests that every {@link LogStorage} must pass. Call it at the top level of a spec file.
  *
- * @param newPlace Makes an empty place. Called once per test.
+ * @param newFixture Makes an empty fixture. Called once per test.
  */
-export function logStorageContract(name: string, newPlace: () => Promise<LogStoragePlace>): void {
+export function logStorageContract(name: string, newFixture: () => Promise<LogStoragePlace>): void {
   describe(`${name} as a LogStorage`, () => {
-    let place: LogStoragePlace;
+    let fixture: LogStoragePlace;
     let log: LogStorage;
 
     beforeEach(async () => {
-      place = await newPlace();
-      log = await place.create({ identity, configuration });
+      fixture = await newFixture();
+      log = await fixture.create({ identity, configuration });
     });
 
     afterEach(async () => {
@@ -47,13 +47,13 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
 
     const reopen = async (options?: { readonly tailBytesMax: number }): Promise<LogStorage> => {
       await log[Symbol.asyncDispose]();
-      log = await place.open(undefined, options);
+      log = await fixture.open(undefined, options);
       return log;
     };
     const read = (from: number, to: number, bytesMax = 1_000): Entry[] =>
       log.read(from as LogIndex, to as LogIndex, bytesMax);
     const reopenFails = async (code: string, text: RegExp): Promise<void> => {
-      const error: unknown = await place.open().then(
+      const error: unknown = await fixture.open().then(
         () => "opened",
         (reason: unknown) => reason,
       );
@@ -83,49 +83,49 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
 
     it("knows its last entry after every kind of change", async () => {
       const end = (entry: Entry) => ({ at: { term: entry.term, index: entry.index }, chain: entry.chain });
-      const entries = [entryOf(1, 1, "a"), entryOf(2, 1, "b"), entryOf(3, 2, "c")];
-      log.append([writeOf(entries)]);
+      const entries = [createEntry(1, 1, "a"), createEntry(2, 1, "b"), createEntry(3, 2, "c")];
+      log.append([appendWrite(entries)]);
       expect(log.last).toEqual(end(entries[2]!));
       expect((await reopen()).last).toEqual(end(entries[2]!));
 
       log.append([{ truncateFrom: index(3), entries: [], hardState: undefined }]);
       expect(log.last).toEqual(end(entries[1]!));
-      log.append([writeOf([entryOf(3, 4, "d")])]);
-      expect(log.last).toEqual(end(entryOf(3, 4, "d")));
+      log.append([appendWrite([createEntry(3, 4, "d")])]);
+      expect(log.last).toEqual(end(createEntry(3, 4, "d")));
       log.compact(index(3), configuration, 10);
-      expect(log.last).toEqual(end(entryOf(3, 4, "d")));
-      expect((await reopen()).last).toEqual(end(entryOf(3, 4, "d")));
+      expect(log.last).toEqual(end(createEntry(3, 4, "d")));
+      expect((await reopen()).last).toEqual(end(createEntry(3, 4, "d")));
     });
 
     it("counts its starts", async () => {
-      const seen = [log.start.incarnation];
-      for (let start = 0; start < 3; start += 1) seen.push((await reopen()).start.incarnation);
+      const incarnations = [log.start.incarnation];
+      for (let start = 0; start < 3; start += 1) incarnations.push((await reopen()).start.incarnation);
 
-      expect(seen).toEqual([1, 2, 3, 4]);
+      expect(incarnations).toEqual([1, 2, 3, 4]);
     });
 
     it("returns entries of every type unchanged", async () => {
       const entries = [
-        entryOf(1, 1, "", "empty"),
-        entryOf(2, 1, "put", "command"),
-        entryOf(3, 1, "voters", "configuration"),
+        createEntry(1, 1, "", "empty"),
+        createEntry(2, 1, "put", "command"),
+        createEntry(3, 1, "voters", "configuration"),
         {
-          ...entryOf(4, 1, ""),
+          ...createEntry(4, 1, ""),
           data: Uint8Array.from({ length: 256 }, (_, byte) => byte),
           chain: 0xffff_ffff,
         },
       ];
-      log.append([writeOf(entries)]);
-      expect(read(1, 4).map(plain)).toEqual(entries.map(plain));
+      log.append([appendWrite(entries)]);
+      expect(read(1, 4).map(toComparable)).toEqual(entries.map(toComparable));
 
       await reopen();
 
-      expect(read(1, 4).map(plain)).toEqual(entries.map(plain));
-      expect(log.start.tail.map(plain)).toEqual(entries.map(plain));
+      expect(read(1, 4).map(toComparable)).toEqual(entries.map(toComparable));
+      expect(log.start.tail.map(toComparable)).toEqual(entries.map(toComparable));
     });
 
     it("changes its owner in one step with the entries about it", async () => {
-      log.append([writeOf([entryOf(1, 1), entryOf(2, 1)])]);
+      log.append([appendWrite([createEntry(1, 1), createEntry(2, 1)])]);
       const successor = {
         ...identity,
         clusterId: 0xdn,
@@ -134,17 +134,17 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
       };
       const hardState = { term: 2 as Term, vote: identity.memberId, commit: index(3) };
 
-      log.refound(successor, { truncateFrom: undefined, entries: [entryOf(3, 2, "alone")], hardState });
+      log.refound(successor, { truncateFrom: undefined, entries: [createEntry(3, 2, "alone")], hardState });
       await reopen();
 
       expect(log.start).toMatchObject({ identity: successor, hardState });
-      expect(log.start.tail.map(plain)).toEqual(
-        [entryOf(1, 1), entryOf(2, 1), entryOf(3, 2, "alone")].map(plain),
+      expect(log.start.tail.map(toComparable)).toEqual(
+        [createEntry(1, 1), createEntry(2, 1), createEntry(3, 2, "alone")].map(toComparable),
       );
     });
 
     it("reads a range, limited by bytes but with at least one entry", () => {
-      log.append([writeOf([1, 2, 3, 4, 5].map((index) => entryOf(index, 1, "0123456789")))]);
+      log.append([appendWrite([1, 2, 3, 4, 5].map((index) => createEntry(index, 1, "0123456789")))]);
 
       expect(read(2, 4).map(({ index }) => index)).toEqual([2, 3, 4]);
       expect(read(2, 5, 30).map(({ index }) => index)).toEqual([2, 3, 4]);
@@ -155,30 +155,30 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
     // Log blocks have 32 KiB, chunks of a scan 512 KiB, and the largest batch of requests 1 MiB.
     it("returns entries of every size, also after a restart", async () => {
       const sizes = [0, 1, ...around(2 ** 15, 2 ** 19, 2 ** 20)];
-      const entries = sizes.map((size, at) => ({
-        ...entryOf(at + 1, 1),
-        data: new Uint8Array(size).fill(at + 1),
+      const entries = sizes.map((size, position) => ({
+        ...createEntry(position + 1, 1),
+        data: new Uint8Array(size).fill(position + 1),
       }));
-      log.append([writeOf(entries)]);
-      const isWhole = (entry: Entry, at: number): boolean =>
-        entry.index === at + 1 && Buffer.compare(entry.data, entries[at]!.data) === 0;
+      log.append([appendWrite(entries)]);
+      const isIntact = (entry: Entry, position: number): boolean =>
+        entry.index === position + 1 && Buffer.compare(entry.data, entries[position]!.data) === 0;
 
-      expect(read(1, sizes.length, Infinity).map(isWhole)).toEqual(sizes.map(() => true));
-      expect((await reopen({ tailBytesMax: Infinity })).start.tail.map(isWhole)).toEqual(
+      expect(read(1, sizes.length, Infinity).map(isIntact)).toEqual(sizes.map(() => true));
+      expect((await reopen({ tailBytesMax: Infinity })).start.tail.map(isIntact)).toEqual(
         sizes.map(() => true),
       );
-      for (const [at, size] of sizes.entries())
-        expect(read(at + 1, sizes.length, size)[0]?.index).toBe(at + 1);
+      for (const [position, size] of sizes.entries())
+        expect(read(position + 1, sizes.length, size)[0]?.index).toBe(position + 1);
     });
 
     it("replaces a suffix by other entries in one step", async () => {
-      log.append([writeOf([entryOf(1, 1), entryOf(2, 1), entryOf(3, 2), entryOf(4, 2)])]);
+      log.append([appendWrite([createEntry(1, 1), createEntry(2, 1), createEntry(3, 2), createEntry(4, 2)])]);
 
-      log.append([{ truncateFrom: index(2), entries: [entryOf(2, 3, "new")], hardState: undefined }]);
+      log.append([{ truncateFrom: index(2), entries: [createEntry(2, 3, "new")], hardState: undefined }]);
       expect(read(1, 2).map(({ term }) => term)).toEqual([1, 3]);
 
       await reopen();
-      expect(log.start.tail.map(plain)).toEqual([entryOf(1, 1), entryOf(2, 3, "new")].map(plain));
+      expect(log.start.tail.map(toComparable)).toEqual([createEntry(1, 1), createEntry(2, 3, "new")].map(toComparable));
       expect(log.start.termRuns).toEqual([
         { term: 1, index: 1 },
         { term: 3, index: 2 },
@@ -186,21 +186,21 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
     });
 
     it("can be truncated to nothing", async () => {
-      log.append([writeOf([entryOf(1, 1), entryOf(2, 2)])]);
+      log.append([appendWrite([createEntry(1, 1), createEntry(2, 2)])]);
       log.append([{ truncateFrom: index(1), entries: [], hardState: undefined }]);
 
       await reopen();
 
       expect([log.start.tail, log.start.termRuns]).toEqual([[], []]);
-      log.append([writeOf([entryOf(1, 5)])]);
+      log.append([appendWrite([createEntry(1, 5)])]);
       expect(read(1, 1).map(({ term }) => term)).toEqual([5]);
     });
 
     it("remembers the first entry of each term", async () => {
-      log.append([writeOf([entryOf(1, 1), entryOf(2, 1)])]);
-      log.append([writeOf([entryOf(3, 4)]), writeOf([entryOf(4, 4), entryOf(5, 6)])]);
+      log.append([appendWrite([createEntry(1, 1), createEntry(2, 1)])]);
+      log.append([appendWrite([createEntry(3, 4)]), appendWrite([createEntry(4, 4), createEntry(5, 6)])]);
       await reopen();
-      log.append([writeOf([entryOf(6, 6), entryOf(7, 9)])]);
+      log.append([appendWrite([createEntry(6, 6), createEntry(7, 9)])]);
       await reopen();
 
       expect(log.start.termRuns).toEqual([
@@ -233,21 +233,21 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
       log.append([
         {
           truncateFrom: undefined,
-          entries: [entryOf(1, 1), entryOf(2, 1), entryOf(3, 1)],
+          entries: [createEntry(1, 1), createEntry(2, 1), createEntry(3, 1)],
           hardState: hardStateOf(1),
         },
-        { truncateFrom: index(2), entries: [entryOf(2, 2, "second")], hardState: hardStateOf(2) },
+        { truncateFrom: index(2), entries: [createEntry(2, 2, "second")], hardState: hardStateOf(2) },
         {
           truncateFrom: index(2),
-          entries: [entryOf(2, 3, "third"), entryOf(3, 3)],
+          entries: [createEntry(2, 3, "third"), createEntry(3, 3)],
           hardState: hardStateOf(3),
         },
       ]);
 
       await reopen();
 
-      expect(log.start.tail.map(plain)).toEqual(
-        [entryOf(1, 1), entryOf(2, 3, "third"), entryOf(3, 3)].map(plain),
+      expect(log.start.tail.map(toComparable)).toEqual(
+        [createEntry(1, 1), createEntry(2, 3, "third"), createEntry(3, 3)].map(toComparable),
       );
       expect(log.start.hardState.term).toBe(3);
       expect(log.start.termRuns.map((run) => [run.term, run.index])).toEqual([
@@ -257,12 +257,12 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
     });
 
     it("starts with the newest entries within the limit of the tail, and at least the last and the uncommitted ones", async () => {
-      log.append([writeOf([1, 2, 3, 4, 5].map((at) => entryOf(at, 1, "0123456789")))]);
+      log.append([appendWrite([1, 2, 3, 4, 5].map((entryIndex) => createEntry(entryIndex, 1, "0123456789")))]);
       const tailAt = async (tailBytesMax: number): Promise<number[]> =>
         (await reopen({ tailBytesMax })).start.tail.map((entry) => entry.index);
       const commitTo = (commit: number): void =>
         log.append([
-          { ...writeOf([]), hardState: { term: 1 as Term, vote: undefined, commit: index(commit) } },
+          { ...appendWrite([]), hardState: { term: 1 as Term, vote: undefined, commit: index(commit) } },
         ]);
 
       commitTo(2);
@@ -272,15 +272,15 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
       expect(await tailAt(30)).toEqual([3, 4, 5]);
       expect(await tailAt(29)).toEqual([4, 5]);
       expect(await tailAt(0)).toEqual([5]);
-      log.append([writeOf([entryOf(6, 1)])]);
+      log.append([appendWrite([createEntry(6, 1)])]);
       expect(read(1, 6).length).toBe(6);
     });
 
     it.each([
-      ["a gap", [entryOf(2, 1)]],
-      ["a falling term", [entryOf(1, 2), entryOf(2, 1)]],
+      ["a gap", [createEntry(2, 1)]],
+      ["a falling term", [createEntry(1, 2), createEntry(2, 1)]],
     ])("refuses %s as a bug of the caller", (_what, entries) => {
-      expect(() => log.append([writeOf(entries)])).toThrow(expect.objectContaining({ code: "invariant" }));
+      expect(() => log.append([appendWrite(entries)])).toThrow(expect.objectContaining({ code: "invariant" }));
     });
 
     describe("compaction", () => {
@@ -291,7 +291,7 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
       };
 
       beforeEach(() => {
-        log.append([writeOf([1, 2, 3, 4, 5, 6].map((at) => entryOf(at, at < 3 ? 1 : at < 6 ? 2 : 7)))]);
+        log.append([appendWrite([1, 2, 3, 4, 5, 6].map((entryIndex) => createEntry(entryIndex, entryIndex < 3 ? 1 : entryIndex < 6 ? 2 : 7)))]);
       });
 
       it("removes entries in steps and returns the new beginning each time", async () => {
@@ -317,14 +317,14 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
         await reopen();
         expect(beginning()).toEqual([{ term: 7, index: 6 }, 1006, [], []]);
 
-        log.append([writeOf([entryOf(7, 7), entryOf(8, 9)])]);
+        log.append([appendWrite([createEntry(7, 7), createEntry(8, 9)])]);
         await reopen();
 
         expect(log.start.termRuns).toEqual([
           { term: 7, index: 7 },
           { term: 9, index: 8 },
         ]);
-        expect(() => log.append([writeOf([entryOf(9, 6)])])).toThrow("terms never fall along the log");
+        expect(() => log.append([appendWrite([createEntry(9, 6)])])).toThrow("terms never fall along the log");
       });
 
       it("refuses entries that are not in the log", () => {
@@ -339,7 +339,7 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
           {
             restart: { snapshot, keepsEntries: false },
             truncateFrom: undefined,
-            entries: [entryOf(21, 9)],
+            entries: [createEntry(21, 9)],
             hardState: undefined,
           },
         ]);
@@ -376,7 +376,7 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
       let first = 1;
       let last = 0;
       const indexes = (from: number, to: number): number[] =>
-        Array.from({ length: to - from + 1 }, (_, at) => from + at);
+        Array.from({ length: to - from + 1 }, (_, offset) => from + offset);
       const all = new Map<number, Entry>();
       for (let step = 0; step < 400; step += 1) {
         const truncateFrom =
@@ -385,10 +385,10 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
           term = term + 1;
           last = truncateFrom - 1;
         }
-        const entries = indexes(last + 1, last + randomInteger(prng, 1, 6)).map((at) =>
-          entryOf(at, term, `${at} in step ${step}`),
+        const entries = indexes(last + 1, last + randomInteger(prng, 1, 6)).map((entryIndex) =>
+          createEntry(entryIndex, term, `${entryIndex} in step ${step}`),
         );
-        log.append([{ ...writeOf(entries), truncateFrom }]);
+        log.append([{ ...appendWrite(entries), truncateFrom }]);
         for (const entry of entries) all.set(entry.index, entry);
         last = entries.at(-1)!.index;
         if (randomChance(prng, 0.3)) {
@@ -398,11 +398,11 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
         }
         if (randomChance(prng, 0.05)) await reopen();
         const from = randomInteger(prng, first, last);
-        const expected = indexes(from, last).map((at) => plain(all.get(at)!));
-        expect(read(from, last, Infinity).map(plain)).toEqual(expected);
+        const expected = indexes(from, last).map((entryIndex) => toComparable(all.get(entryIndex)!));
+        expect(read(from, last, Infinity).map(toComparable)).toEqual(expected);
       }
       await reopen();
-      expect(log.start.tail.map(plain)).toEqual(indexes(first, last).map((at) => plain(all.get(at)!)));
+      expect(log.start.tail.map(toComparable)).toEqual(indexes(first, last).map((entryIndex) => toComparable(all.get(entryIndex)!)));
     });
 
     describe("identity", () => {
@@ -411,7 +411,7 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
       it("opens for its member", async () => {
         await log[Symbol.asyncDispose]();
 
-        log = await place.open({ clusterId, memberId });
+        log = await fixture.open({ clusterId, memberId });
 
         expect(log.start.identity).toEqual(identity);
       });
@@ -422,7 +422,7 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
       ])("refuses another %s and names both", async (_what, expected) => {
         await log[Symbol.asyncDispose]();
 
-        const opening = place.open(expected);
+        const opening = fixture.open(expected);
 
         await expect(opening).rejects.toMatchObject({ code: "storage-identity" });
         await expect(opening).rejects.toThrow(
@@ -432,7 +432,7 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
       });
 
       it("refuses a place without a member", async () => {
-        const empty = await newPlace();
+        const empty = await newFixture();
 
         await expect(empty.open()).rejects.toMatchObject({ code: "storage-identity" });
       });
@@ -440,7 +440,7 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
       it("refuses to create a member where there is one", async () => {
         await log[Symbol.asyncDispose]();
 
-        await expect(place.create({ identity, configuration })).rejects.toMatchObject({
+        await expect(fixture.create({ identity, configuration })).rejects.toMatchObject({
           code: "storage-identity",
           message: expect.stringMatching(/holds member fffffffffffffff1/),
         });
@@ -451,19 +451,19 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
       const entries = "log";
 
       beforeEach(async () => {
-        const write = writeOf([1, 2, 3, 4].map((at) => entryOf(at, at < 3 ? 1 : 2, "0123456789")));
+        const write = appendWrite([1, 2, 3, 4].map((entryIndex) => createEntry(entryIndex, entryIndex < 3 ? 1 : 2, "0123456789")));
         log.append([{ ...write, hardState: { term: 2 as Term, vote: undefined, commit: index(4) } }]);
         await log[Symbol.asyncDispose]();
       });
 
       it("of an entry in the tail keeps the log from opening", async () => {
-        await place.damage(entries, keyOf(3), "flip");
+        await fixture.damage(entries, entryKeyAt(3), "flip");
 
         await reopenFails("storage-corruption", /log entry 3 is corrupt/);
       });
 
       it("of an older entry is found by a read, and others stay readable", async () => {
-        await place.damage(entries, keyOf(2), "flip");
+        await fixture.damage(entries, entryKeyAt(2), "flip");
         await reopen({ tailBytesMax: 10 });
 
         expect(() => read(1, 4)).toThrow(expect.objectContaining({ code: "storage-corruption" }));
@@ -472,39 +472,39 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
       });
 
       it.each([1, 2, 3])("by loss of entry %d is noticed", async (lost) => {
-        await place.damage(entries, keyOf(lost), "delete");
+        await fixture.damage(entries, entryKeyAt(lost), "delete");
 
         await reopenFails("storage-corruption", new RegExp(`log entry ${lost} is missing`));
       });
 
       it("by loss of all entries since the last change of term is found", async () => {
-        await place.damage(entries, keyOf(4), "delete");
-        await place.damage(entries, keyOf(3), "delete");
+        await fixture.damage(entries, entryKeyAt(4), "delete");
+        await fixture.damage(entries, entryKeyAt(3), "delete");
 
         await reopenFails("storage-corruption", /log entry 3 is missing/);
       });
 
       const rows = ["identity", "hard-state", "incarnation", "compacted", "configuration", "turn"];
       it.each(rows)("of the %s row keeps the log from opening", async (key) => {
-        await place.damage("meta", utf8(key), "flip");
+        await fixture.damage("meta", utf8(key), "flip");
 
         await reopenFails("storage-corruption", /row is corrupt/);
       });
 
       it("by loss of the identity row doesn't look like an empty place", async () => {
-        await place.damage("meta", utf8("identity"), "delete");
+        await fixture.damage("meta", utf8("identity"), "delete");
 
         await reopenFails("storage-corruption", /identity row is missing/);
       });
     });
 
     it("refuses calls after `close`, and can be closed twice", async () => {
-      log.append([writeOf([entryOf(1, 1)])]);
+      log.append([appendWrite([createEntry(1, 1)])]);
       await log[Symbol.asyncDispose]();
       await log[Symbol.asyncDispose]();
 
       const closed = expect.objectContaining({ code: "storage-closed" });
-      expect(() => log.append([writeOf([entryOf(2, 1)])])).toThrow(closed);
+      expect(() => log.append([appendWrite([createEntry(2, 1)])])).toThrow(closed);
       expect(() => read(1, 1)).toThrow(closed);
     });
   });
@@ -514,21 +514,21 @@ function index(value: number): LogIndex {
   return value as LogIndex;
 }
 
-function entryOf(at: number, term: number, data = `entry ${at}`, type: EntryType = "command"): Entry {
-  return { index: index(at), term: term as Term, type, data: utf8(data), chain: 1_000 + at };
+function createEntry(entryIndex: number, term: number, data = `entry ${entryIndex}`, type: EntryType = "command"): Entry {
+  return { index: index(entryIndex), term: term as Term, type, data: utf8(data), chain: 1_000 + entryIndex };
 }
 
-function writeOf(entries: readonly Entry[]): LogWrite {
+function appendWrite(entries: readonly Entry[]): LogWrite {
   return { truncateFrom: undefined, entries, hardState: undefined };
 }
 
-/** Stores may return any kind of Uint8Array, so only the bytes are compared. */
-function plain(entry: Entry): unknown {
+/** Returns an entry in a comparable form. Stores may return any kind of Uint8Array, so only the bytes are compared. */
+function toComparable(entry: Entry): unknown {
   return { ...entry, data: [...entry.data] };
 }
 
-function keyOf(at: number): Uint8Array {
+function entryKeyAt(entryIndex: number): Uint8Array {
   const key = new Uint8Array(8);
-  new DataView(key.buffer).setBigUint64(0, BigInt(at));
+  new DataView(key.buffer).setBigUint64(0, BigInt(entryIndex));
   return key;
 }

@@ -67,7 +67,7 @@ export class MemoryLogDisk extends MemoryDisk<LogColumn> {
 }
 
 const TAIL_BYTES_MAX = 8 * 1024 * 1024;
-const PLACE = "the memory disk";
+const LOCATION = "the memory disk";
 
 type MemoryLogOptions = Partial<Omit<KeyValueLogStorageOptions, "place">>;
 
@@ -77,12 +77,12 @@ type MemoryLogOptions = Partial<Omit<KeyValueLogStorageOptions, "place">>;
  */
 export const MemoryLogStorage = {
   /** Creates the log of a new member on `disk`. @throws {StorageIdentityError} It already holds a member. */
-  create(disk: MemoryLogDisk, foundation: LogFoundation, options: MemoryLogOptions = {}): LogStorage {
-    return orRelease(new MemoryKeyValueStore(disk), (store) =>
+  create(disk: MemoryLogDisk, bootstrap: LogFoundation, options: MemoryLogOptions = {}): LogStorage {
+    return closeOnError(new MemoryKeyValueStore(disk), (store) =>
       KeyValueLogStorage.create(
-        { place: PLACE, tailBytesMax: TAIL_BYTES_MAX, ...options },
+        { place: LOCATION, tailBytesMax: TAIL_BYTES_MAX, ...options },
         store,
-        foundation,
+        bootstrap,
       ),
     );
   },
@@ -93,14 +93,14 @@ export const MemoryLogStorage = {
    * @throws {StorageIdentityError} The disk is empty or belongs to another member.
    */
   open(disk: MemoryLogDisk, expected?: LogExpectation, options: MemoryLogOptions = {}): LogStorage {
-    return orRelease(new MemoryKeyValueStore(disk), (store) =>
-      KeyValueLogStorage.open({ place: PLACE, tailBytesMax: TAIL_BYTES_MAX, ...options }, store, expected),
+    return closeOnError(new MemoryKeyValueStore(disk), (store) =>
+      KeyValueLogStorage.open({ place: LOCATION, tailBytesMax: TAIL_BYTES_MAX, ...options }, store, expected),
     );
   },
 };
 
 /** Closes the store after an error, so that the disk doesn't stay locked. */
-function orRelease<T>(
+function closeOnError<T>(
   store: MemoryKeyValueStore<LogColumn>,
   use: (store: MemoryKeyValueStore<LogColumn>) => T,
 ): T {

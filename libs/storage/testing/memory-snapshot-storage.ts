@@ -16,16 +16,16 @@ export class MemoryStatePlace<Column extends string> {
 
 /** A {@link SnapshotStorage} in memory. Each step calls back before it returns, and is durable then. */
 export class MemorySnapshotStorage<Column extends string> implements SnapshotStorage<Column> {
-  readonly #place: MemoryStatePlace<Column>;
+  readonly #disks: MemoryStatePlace<Column>;
   #store: MemoryKeyValueStore<Column>;
   #staging: MemoryKeyValueStore<Column> | undefined;
 
   /** @param compacted The index after which the log begins. A snapshot sealed at this index becomes the state. */
-  constructor(place: MemoryStatePlace<Column>, compacted: LogIndex) {
-    this.#place = place;
-    if (place.sealed?.index === compacted) place.disk = place.sealed.disk;
-    place.sealed = undefined;
-    this.#store = new MemoryKeyValueStore(place.disk);
+  constructor(disks: MemoryStatePlace<Column>, compacted: LogIndex) {
+    this.#disks = disks;
+    if (disks.sealed?.index === compacted) disks.disk = disks.sealed.disk;
+    disks.sealed = undefined;
+    this.#store = new MemoryKeyValueStore(disks.disk);
   }
 
   get store(): MemoryKeyValueStore<Column> {
@@ -34,7 +34,7 @@ export class MemorySnapshotStorage<Column extends string> implements SnapshotSto
 
   stage(opened: (staging: MemoryKeyValueStore<Column>) => void): void {
     this.discard();
-    const staging = new MemoryKeyValueStore<Column>(this.#place.columns);
+    const staging = new MemoryKeyValueStore<Column>(this.#disks.columns);
     this.#staging = staging;
     opened(staging);
   }
@@ -42,17 +42,17 @@ export class MemorySnapshotStorage<Column extends string> implements SnapshotSto
   seal(index: LogIndex, sealed: () => void): void {
     invariant(this.#staging !== undefined, "what is sealed was staged");
     void this.#staging[Symbol.asyncDispose](); // in memory this is done and durable when the call returns
-    this.#place.sealed = { index, disk: this.#staging.disk };
+    this.#disks.sealed = { index, disk: this.#staging.disk };
     this.#staging = undefined;
     sealed();
   }
 
   install(index: LogIndex, installed: () => void): void {
-    const { sealed } = this.#place;
+    const { sealed } = this.#disks;
     invariant(sealed?.index === index, "what is installed was sealed", { index, sealed: sealed?.index });
     void this.#store[Symbol.asyncDispose]();
-    this.#place.disk = sealed.disk;
-    this.#place.sealed = undefined;
+    this.#disks.disk = sealed.disk;
+    this.#disks.sealed = undefined;
     this.#store = new MemoryKeyValueStore(sealed.disk);
     installed();
   }
@@ -60,7 +60,7 @@ export class MemorySnapshotStorage<Column extends string> implements SnapshotSto
   discard(): void {
     void this.#staging?.[Symbol.asyncDispose]();
     this.#staging = undefined;
-    this.#place.sealed = undefined;
+    this.#disks.sealed = undefined;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -14,18 +14,18 @@ export interface SnapshotStoragePlace {
  * Tests that every {@link SnapshotStorage} must pass. Call it at the top level of a spec file. Closing and opening again stands for
  * a crash, because a finished step is durable.
  *
- * @param newPlace Makes an empty place with the columns "a" and "b". Called once per test.
+ * @param newFixture Makes an empty fixture with the columns "a" and "b". Called once per test.
  */
-export function snapshotStorageContract(name: string, newPlace: () => Promise<SnapshotStoragePlace>): void {
+export function snapshotStorageContract(name: string, newFixture: () => Promise<SnapshotStoragePlace>): void {
   describe(`${name} as a SnapshotStorage`, () => {
     const SNAPSHOT = 7 as LogIndex;
     const NONE = 0 as LogIndex;
-    let place: SnapshotStoragePlace;
+    let fixture: SnapshotStoragePlace;
     let storage: SnapshotStorage<Column>;
 
     beforeEach(async () => {
-      place = await newPlace();
-      storage = await place.open(NONE);
+      fixture = await newFixture();
+      storage = await fixture.open(NONE);
       put(storage.store, "old");
     });
 
@@ -33,70 +33,70 @@ export function snapshotStorageContract(name: string, newPlace: () => Promise<Sn
       await storage[Symbol.asyncDispose]();
     });
 
-    const staged = async (text: string): Promise<void> => {
+    const stageSnapshot = async (text: string): Promise<void> => {
       const staging = await new Promise<KeyValueStore<Column>>((opened) => storage.stage(opened));
       put(staging, text);
     };
-    const sealed = async (text: string): Promise<void> => {
-      await staged(text);
+    const sealSnapshot = async (text: string): Promise<void> => {
+      await stageSnapshot(text);
       await new Promise<void>((done) => storage.seal(SNAPSHOT, done));
     };
-    const reopened = async (compacted: LogIndex): Promise<string> => {
+    const reopenAndRead = async (compacted: LogIndex): Promise<string> => {
       await storage[Symbol.asyncDispose]();
-      storage = await place.open(compacted);
-      return got(storage.store);
+      storage = await fixture.open(compacted);
+      return readText(storage.store);
     };
 
     it("replaces the state by a snapshot, also for later starts", async () => {
-      await sealed("new");
-      expect(got(storage.store)).toBe("old");
+      await sealSnapshot("new");
+      expect(readText(storage.store)).toBe("old");
 
       await new Promise<void>((done) => storage.install(SNAPSHOT, done));
 
-      expect(got(storage.store)).toBe("new");
+      expect(readText(storage.store)).toBe("new");
       expect(storage.store.get("b", utf8("b"))).toBeUndefined();
-      expect(await reopened(SNAPSHOT)).toBe("new");
+      expect(await reopenAndRead(SNAPSHOT)).toBe("new");
       put(storage.store, "newer");
-      expect(await reopened(9 as LogIndex)).toBe("newer");
+      expect(await reopenAndRead(9 as LogIndex)).toBe("newer");
     });
 
     it("loses only a staged snapshot in a crash before it is sealed", async () => {
-      await staged("new");
+      await stageSnapshot("new");
 
-      expect(await reopened(NONE)).toBe("old");
+      expect(await reopenAndRead(NONE)).toBe("old");
     });
 
     it("keeps the old state after a crash before the log begins after the snapshot", async () => {
-      await sealed("new");
+      await sealSnapshot("new");
 
-      expect(await reopened(NONE)).toBe("old");
-      expect(await reopened(SNAPSHOT)).toBe("old"); // the snapshot was deleted at the start before
+      expect(await reopenAndRead(NONE)).toBe("old");
+      expect(await reopenAndRead(SNAPSHOT)).toBe("old"); // the snapshot was deleted at the start before
     });
 
     it("has the new state after a crash later than that", async () => {
-      await sealed("new");
+      await sealSnapshot("new");
 
-      expect(await reopened(SNAPSHOT)).toBe("new");
-      expect(await reopened(SNAPSHOT)).toBe("new");
+      expect(await reopenAndRead(SNAPSHOT)).toBe("new");
+      expect(await reopenAndRead(SNAPSHOT)).toBe("new");
     });
 
     it("can discard a staged or sealed snapshot and begin again", async () => {
-      await staged("first");
+      await stageSnapshot("first");
       storage.discard();
-      await sealed("second");
+      await sealSnapshot("second");
       storage.discard();
-      await staged("third");
-      await sealed("fourth");
+      await stageSnapshot("third");
+      await sealSnapshot("fourth");
       await new Promise<void>((done) => storage.install(SNAPSHOT, done));
 
-      expect(got(storage.store)).toBe("fourth");
+      expect(readText(storage.store)).toBe("fourth");
     });
 
     it("installs several snapshots one after another", async () => {
       for (const text of ["first", "second"]) {
-        await sealed(text);
+        await sealSnapshot(text);
         await new Promise<void>((done) => storage.install(SNAPSHOT, done));
-        expect(got(storage.store)).toBe(text);
+        expect(readText(storage.store)).toBe(text);
       }
     });
   });
@@ -111,6 +111,6 @@ function put(store: KeyValueStore<Column>, text: string): void {
   batch.write({ sync: true });
 }
 
-function got(store: KeyValueStore<Column>): string {
+function readText(store: KeyValueStore<Column>): string {
   return textOf(store.get("a", KEY) ?? utf8("nothing"));
 }

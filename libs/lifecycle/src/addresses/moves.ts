@@ -9,7 +9,7 @@
  * ask their peers for that, and the operator may be wrong. A moved member and a clone differ later: nobody answers at the address that a
  * moved member has left, while a clone finds its original there. Only the clone knows both addresses, so it alone can keep them apart.
  *
- * So a member notes the address that it has *vacated*, and tells its peers. While it knows of any such address, it may be a clone. Its
+ * So a member records the address that it has *vacated*, and reports it to its peers. While it knows of any such address, it may be a clone. Its
  * broker then calls a listed address only after that has answered, and no address at all while a vacated one answers (`safeUrls`).
  *
  * A clone doesn't stop when it finds its original. It may be the cluster that people use, after a move by copying.
@@ -18,57 +18,57 @@ import type { Facts, RunningMember } from "../facts";
 import { lastListenedUrls, type Observations, type Place } from "../observations";
 import { vacatedUrls, withAddresses, type Identity, type MemberRecord, type Vacated } from "../record";
 
-/** A member with a new address at each start keeps its first ones, which the list of members is most likely to have. */
+/** The most vacated addresses that a member remembers. A member with a new address at each start keeps its first ones, which the member list is most likely to have. */
 const VACATED_MAX = 8;
 
-/** Returns the record that a starting member must write before it calls anybody, if it has moved since its last start. */
-export function noteMove(facts: Facts, identity: Identity): MemberRecord | undefined {
-  const { record } = facts.folder;
+/** Returns the record with the vacated addresses brought up to date, if the member has moved since its last start. A starting member must write it before it connects to any peer. */
+export function noteMove(input: Facts, identity: Identity): MemberRecord | undefined {
+  const { record } = input.folder;
   const { vacated = [] } = record.addresses;
-  const known = vacatedUrls(record.addresses);
-  // It has moved back. If all members do that, they would take each other for their originals.
-  if (facts.flags.peerUrls.some((url) => known.includes(url)))
+  const knownVacated = vacatedUrls(record.addresses);
+  // The member has moved back to a vacated address. If all members did that and kept these addresses, they would take each other for their originals.
+  if (input.flags.peerUrls.some((url) => knownVacated.includes(url)))
     return withAddresses(record, { vacated: undefined });
-  const left = leftUrls(facts, identity).filter((url) => !known.includes(url));
-  if (left.length === 0 || vacated.length >= VACATED_MAX) return undefined;
+  const newlyVacated = leftUrls(input, identity).filter((url) => !knownVacated.includes(url));
+  if (newlyVacated.length === 0 || vacated.length >= VACATED_MAX) return undefined;
   const { memberId } = identity;
-  return withAddresses(record, { vacated: [...vacated, ...left.map((url) => ({ memberId, url }))] });
+  return withAddresses(record, { vacated: [...vacated, ...newlyVacated.map((url) => ({ memberId, url }))] });
 }
 
-/** Returns the addresses of the member's last start that it doesn't have any more, and that no peer has got. */
-export function leftUrls(facts: Facts, { peers }: Identity): string[] {
-  const { peerUrls } = facts.flags;
-  // It runs at a peer's address, so the others will call it whatever it does itself.
+/** Returns the peer URLs of the member's last start that it no longer has, and that no peer has taken. */
+export function leftUrls(input: Facts, { peers }: Identity): string[] {
+  const { peerUrls } = input.flags;
+  // This member runs at a peer's address, so the other members will connect to it whatever it does itself.
   if (peerUrls.some((url) => peers.includes(url))) return [];
-  return lastListenedUrls(facts).filter((url) => !peerUrls.includes(url) && !peers.includes(url));
+  return lastListenedUrls(input).filter((url) => !peerUrls.includes(url) && !peers.includes(url));
 }
 
-/** Returns the vacated addresses that a running member must still remember. A move is over once the list of members is true again. */
+/** Returns the vacated addresses that a running member must still remember. A move is over once the member list has every member's real address again. */
 export function stillVacated(
   { memberId, flags, members, record }: RunningMember,
   { peers, selfUrls }: Pick<Observations, "peers" | "selfUrls">,
 ): Vacated[] {
   const self = { sender: memberId, peerUrls: flags.peerUrls, vacated: record.addresses.vacated };
-  const places = [self, ...peers.places];
+  const announcements = [self, ...peers.places];
   // A member that only advertises another name for its machine still answers under the former one.
-  const inUse = [...places.flatMap(({ peerUrls = [] }) => peerUrls), ...selfUrls];
-  const isListTrue =
+  const inUse = [...announcements.flatMap(({ peerUrls = [] }) => peerUrls), ...selfUrls];
+  const isListCurrent =
     members.length > 0 &&
     members.every(({ id, peerUrls }) =>
-      places.some((one) => one.sender === id && one.peerUrls?.some((url) => peerUrls.includes(url))),
+      announcements.some((member) => member.sender === id && member.peerUrls?.some((url) => peerUrls.includes(url))),
     );
-  const isPassedOn = (one: Vacated): boolean =>
-    members.some(({ id, peerUrls }) => id !== one.memberId && peerUrls.includes(one.url));
-  return mergeVacated(places).filter(
-    (one) =>
-      !inUse.includes(one.url) && !isPassedOn(one) && (!isListTrue || flags.givenPeers.includes(one.url)),
+  const isReassigned = (vacated: Vacated): boolean =>
+    members.some(({ id, peerUrls }) => id !== vacated.memberId && peerUrls.includes(vacated.url));
+  return mergeVacated(announcements).filter(
+    (vacated) =>
+      !inUse.includes(vacated.url) && !isReassigned(vacated) && (!isListCurrent || flags.givenPeers.includes(vacated.url)),
   );
 }
 
-/** Merges what several members know. If a member is among them, only its own word counts about its moves. */
-export function mergeVacated(places: readonly Place[]): Vacated[] {
-  const told = places.flatMap(({ sender, vacated = [] }) =>
-    vacated.filter(({ memberId }) => memberId === sender || !places.some((one) => one.sender === memberId)),
+/** Merges the vacated addresses that several members report. If a moved member is itself among the senders, only its own report counts for its moves. */
+export function mergeVacated(announcements: readonly Place[]): Vacated[] {
+  const reported = announcements.flatMap(({ sender, vacated = [] }) =>
+    vacated.filter(({ memberId }) => memberId === sender || !announcements.some((other) => other.sender === memberId)),
   );
-  return [...new Map(told.map((one) => [one.url, one])).values()].sort((a, b) => (a.url < b.url ? -1 : 1));
+  return [...new Map(reported.map((entry) => [entry.url, entry])).values()].sort((a, b) => (a.url < b.url ? -1 : 1));
 }

@@ -1,14 +1,14 @@
 import { hexId } from "@quorate/base";
 import type { AdmissionRefusal, NamedMember } from "../facts";
 
-/** It names two ways, because a raft-node has no `--join`. */
+/** The advice on how to add a member. It names two methods, because a raft-node has no `--join`. */
 const HOW_TO_ADD = "start it with an empty directory and --join, or as `quorate member add` prints it";
 
 export function memberLabel({ id, name }: NamedMember): string {
   return name === "" ? `member ${hexId(id)}` : `${name} (${hexId(id)})`;
 }
 
-/** Says why the leader refuses a member, as a part of that member's sentence. */
+/** Says why the leader refuses to admit a member. The text is a clause, which that member puts into its own error message. */
 export function admissionRefusalText(cause: AdmissionRefusal): string {
   switch (cause.kind) {
     case "other-cluster":

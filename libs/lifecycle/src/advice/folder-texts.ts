@@ -1,6 +1,6 @@
 import type { FolderChange, FolderProblem } from "../data-directory";
 
-/** The data directory, its directory `member`, and Quorate's own directory after a takeover. */
+/** The paths that the texts name: the data directory, its subdirectory `member`, and Quorate's own subdirectory after a takeover from etcd. */
 export type FolderPaths = Readonly<Record<"folder" | "member" | "own", string>>;
 
 export const FOLDER_CHANGE_TEXTS: Readonly<Record<FolderChange, string>> = {
@@ -10,7 +10,7 @@ export const FOLDER_CHANGE_TEXTS: Readonly<Record<FolderChange, string>> = {
 };
 
 export function folderProblemText(problem: FolderProblem, { folder, member, own }: FolderPaths): string {
-  const decide = `Decide for all members, while all are stopped: to go on with the data of etcd, move ${own} away on each`;
+  const howToDecide = `Decide for all members, while all are stopped: to go on with the data of etcd, move ${own} away on each`;
   switch (problem.kind) {
     case "half-restored":
       return `A restore into ${problem.directory} did not finish, so the directory holds only half of a backup. Empty it and restore again.`;
@@ -30,7 +30,7 @@ export function folderProblemText(problem: FolderProblem, { folder, member, own 
       );
     case "etcd-ran-during-takeover":
       return (
-        `etcd has run again in ${folder} after a takeover that this member did not finish. ${decide}. If the others have served as ` +
+        `etcd has run again in ${folder} after a takeover that this member did not finish. ${howToDecide}. If the others have served as ` +
         "Quorate and their data count, remove this member, add it again, and start it with an empty directory."
       );
     case "diverged": {
@@ -40,7 +40,7 @@ export function folderProblemText(problem: FolderProblem, { folder, member, own 
       const when = new Date(Math.max(etcdRanAt, quorateRanAt)).toISOString();
       return (
         `etcd has run again in ${folder} since Quorate took its data over, so each has writes that the other lacks. The data of ${newer} are newer ` +
-        `(${when}), if the times of the files are right. A copy or a wrong clock changes them. ${decide}; to go on with those of Quorate, move snap and wal out of ${member} on each.`
+        `(${when}), if the times of the files are right. A copy or a wrong clock changes them. ${howToDecide}; to go on with those of Quorate, move snap and wal out of ${member} on each.`
       );
     }
   }

@@ -16,7 +16,7 @@ export type Note =
     }
   | { readonly kind: "force-ignored"; readonly because: "repeated" | "joining" | "recovered" }
   | { readonly kind: "moved"; readonly from: readonly string[] }
-  /** `hasMoved`: the note about the move has given the advice for a clone already. */
+  /** `hasMoved` is true if the warning about the move has already given the advice for a clone. */
   | { readonly kind: "token-ignored"; readonly cluster: string; readonly hasMoved: boolean };
 
 const WHY_FORCE_IS_IGNORED = {
@@ -30,31 +30,31 @@ const WHY_MEMBER_LEAVES = {
   cancellation: "the recovery that this member has followed is cancelled",
 };
 
-export function noteText(note: Note): string {
+export function noteText(warning: Note): string {
   const ifCloned = `If these data are a copy, it still has the ids of its original. ${remedyText({ kind: "separate-copy" })}`;
-  switch (note.kind) {
+  switch (warning.kind) {
     case "admitted":
-      return `healing: this member is admitted as a learner, with the id ${hexId(note.memberId)}`;
+      return `healing: this member is admitted as a learner, with the id ${hexId(warning.memberId)}`;
     case "recovery-cancelled":
       return "the recovery is cancelled: the former cluster has served on, and this one has taken no write. This member goes back to it";
     case "unused-log-quarantined":
       return "the files of a first start under another id are quarantined";
     case "state-quarantined":
-      return `healing: the corrupt state is quarantined, and is fetched again: ${unfitnessText(note.unfitness)}`;
+      return `healing: the corrupt state is quarantined, and is fetched again: ${unfitnessText(warning.unfitness)}`;
     case "data-quarantined":
-      return `healing: the old data are quarantined: ${unfitnessText(note.unfitness)}`;
+      return `healing: the old data are quarantined: ${unfitnessText(warning.unfitness)}`;
     case "member-quarantined": {
-      const { after, extraWrites } = note;
+      const { after, extraWrites } = warning;
       const loss = extraWrites
         ? ` They hold ${keptRevisionsText(extraWrites)}, which the new cluster may lack`
         : "";
       return `${WHY_MEMBER_LEAVES[after]}, so it quarantines its data and joins the ${after === "cancellation" ? "former" : "new"} one.${loss}`;
     }
     case "force-ignored":
-      return `--force-new-cluster has no effect: ${WHY_FORCE_IS_IGNORED[note.because]}`;
+      return `--force-new-cluster has no effect: ${WHY_FORCE_IS_IGNORED[warning.because]}`;
     case "moved":
-      return `these data last ran at another address, ${note.from.join()}. ${ifCloned}`;
+      return `these data last ran at another address, ${warning.from.join()}. ${ifCloned}`;
     case "token-ignored":
-      return `--initial-cluster-token has no effect: the cluster has its name already, ${note.cluster}${note.hasMoved ? "" : `. ${ifCloned}`}`;
+      return `--initial-cluster-token has no effect: the cluster has its name already, ${warning.cluster}${warning.hasMoved ? "" : `. ${ifCloned}`}`;
   }
 }

@@ -1,4 +1,4 @@
-// What `quorate recover` and `quorate site failover` say.
+// The texts that `quorate recover` and `quorate site failover` print.
 import { hexId } from "@quorate/base";
 import {
   FAILOVER_ORDER_MS,
@@ -10,24 +10,24 @@ import {
 } from "../recovery";
 import { keptRevisionsText } from "./remedy";
 
-/** Says how old a copy's data are. The last heartbeat doesn't tell that, because a member that lags still hears its leader. */
+/** Says how old the newest write of a copy is. The last heartbeat doesn't show that, because a lagging member still gets its leader's heartbeats. */
 export function ageText(writtenAt: number | undefined, now: number): string {
   if (writtenAt === undefined) return "the time of its newest write is unknown";
   const seconds = Math.max(0, Math.round((now - writtenAt) / 1000));
-  const age =
-    seconds < 600
-      ? `${seconds} s`
-      : seconds < 36_000
-        ? `${Math.round(seconds / 60)} minutes`
-        : `${Math.round(seconds / 3600)} hours`;
-  return `its newest write is ${age} old`;
+  return `its newest write is ${formatAge(seconds)} old`;
 }
 
-/** What every recovery means for applications. */
+function formatAge(seconds: number): string {
+  if (seconds < 600) return `${seconds} s`;
+  if (seconds < 36_000) return `${Math.round(seconds / 60)} minutes`;
+  return `${Math.round(seconds / 3600)} hours`;
+}
+
+/** The notice that tells the operator how every recovery affects applications. */
 export const AFTERMATH =
   "All earlier revisions count as compacted, so watchers and caches read anew. Leases can't be renewed, and run out. Users must log in again.";
 
-/** Why an order is dropped. */
+/** The text for each reason to drop a recovery intent. */
 export const OBSTACLE_TEXTS: Readonly<Record<Obstacle, string>> = {
   unreadable: "its data can't be used",
   "other-cluster": "its data belong to another cluster now",
@@ -43,6 +43,7 @@ export function signOfLifeText(sign: SignOfLife): string {
     : `a majority runs: ${sign.voters.join(", ")}`;
 }
 
+/** Returns the lines that tell the operator which writes a recovery loses, or may lose. */
 export function lossLines(report: LossReport): string[] {
   const { chosen, lost, unseen, isSuccessorMissing, uncompared, alternatives, restartable } = report;
   // The copy may be of a deposed leader. Its later revisions were then given to other writes, which were acknowledged.
@@ -62,27 +63,27 @@ export function lossLines(report: LossReport): string[] {
   ].filter((line) => line !== false);
 }
 
-function alternativeLines({ chosen: { name }, lost, lacksAny }: Alternative): string[] {
+function alternativeLines({ chosen: { name }, lost, lacksAny: lacksAnyWrites }: Alternative): string[] {
   return lost.length === 0
-    ? [`With --use ${name}, no copy above has more${lacksAny ? ", except what was given up earlier" : ""}.`]
-    : [`With --use ${name} instead:`, ...lost.map((one) => `  ${lostWritesText(one)}`)];
+    ? [`With --use ${name}, no copy above has more${lacksAnyWrites ? ", except what was given up earlier" : ""}.`]
+    : [`With --use ${name} instead:`, ...lost.map((writes) => `  ${lostWritesText(writes)}`)];
 }
 
 function lostWritesText({ copy, loss, isSerious }: LostWrites): string {
   const { name, revision: toRevision, unappliedEntries = 0, committed } = copy;
-  const more = unappliedEntries > 0 ? `, and the last ${unappliedEntries} entries of its log` : "";
+  const unappliedText = unappliedEntries > 0 ? `, and the last ${unappliedEntries} entries of its log` : "";
   switch (loss.kind) {
     case "acknowledged": {
       const { fromRevision, isExact } = loss;
-      const begins =
+      const uncertaintyText =
         fromRevision === undefined
           ? "It can't be known where the two part."
           : `It can't be known which of them this copy has, too.`;
-      const known = committed?.revision ?? toRevision;
+      const committedRevision = committed?.revision ?? toRevision;
       return [
-        `LOST: what ${name} has beyond this copy: ${keptRevisionsText({ fromRevision, toRevision })}${more}.`,
-        ...(isExact ? [] : [begins]),
-        ...(known < toRevision ? [`Those after ${known} may never have been acknowledged.`] : []),
+        `LOST: what ${name} has beyond this copy: ${keptRevisionsText({ fromRevision, toRevision })}${unappliedText}.`,
+        ...(isExact ? [] : [uncertaintyText]),
+        ...(committedRevision < toRevision ? [`Those after ${committedRevision} may never have been acknowledged.`] : []),
       ].join(" ");
     }
     case "unacknowledged":
@@ -91,10 +92,10 @@ function lostWritesText({ copy, loss, isSerious }: LostWrites): string {
         "unless a disk has gone back in time."
       );
     case "successor":
-      return `LOST: what ${name} has beyond this copy: all writes since its cluster replaced this one, up to revision ${toRevision}${more}.`;
+      return `LOST: what ${name} has beyond this copy: all writes since its cluster replaced this one, up to revision ${toRevision}${unappliedText}.`;
     case "unrelated":
       return (
-        `${isSerious ? "LOST" : "May be lost"}: what ${name} has, up to revision ${toRevision}${more}. It is of another cluster ` +
+        `${isSerious ? "LOST" : "May be lost"}: what ${name} has, up to revision ${toRevision}${unappliedText}. It is of another cluster ` +
         `(${hexId(copy.lineage.clusterId)}), so it can't be known how much of that this copy has.`
       );
   }

@@ -11,7 +11,7 @@ type LastBackup = NonNullable<ListedBackups["last"]>;
 
 /** Why a member doesn't start, or doesn't go on. */
 export type RefusalReason =
-  // The directory
+  // Problems with the data directory
   | { readonly kind: "half-restored" | "half-taken-over" | "other-files" }
   | { readonly kind: "other-cluster-name"; readonly stored: string }
   | { readonly kind: "clone-of-running-member"; readonly name: string; readonly url: string }
@@ -25,13 +25,13 @@ export type RefusalReason =
   | { readonly kind: "needs-initial-backup" }
   | { readonly kind: "has-backups"; readonly last: LastBackup }
   | OldInitialBackup
-  // Data that can't vote. `memberId` is the id that must not come back.
+  // Data that the member must not vote with. `memberId` is the id that it must not use again.
   | { readonly kind: "corrupt" | "force-needs-whole-data"; readonly explanation: string }
   | { readonly kind: "retired"; readonly retirement: Retired; readonly memberId: bigint }
   | { readonly kind: "log-lost"; readonly memberId: bigint | undefined }
   | { readonly kind: "emptied"; readonly memberId: bigint }
   | { readonly kind: "empty-but-existing" }
-  // The cluster's response
+  // Refusals that follow from the cluster's response
   | { readonly kind: "has-run-before"; readonly memberId: bigint }
   | { readonly kind: "not-listed" }
   | { readonly kind: "name-in-use" }
@@ -46,26 +46,31 @@ export type RefusalReason =
       readonly own: FoundCopy;
     };
 
+/** What the operator is told about a refused start. */
 export interface RefusalDescription {
-  /** Chooses the exit code. */
+  /** The error code, which determines the exit code of the process. */
   readonly code: "member-identity" | "member-claimed" | "fenced" | "join-refused" | "join-unanswered";
-  /** Ends with the text of `remedy`. */
+  /** The error message. It ends with the text of `remedy`. */
   readonly text: string;
   readonly remedy?: Remedy | undefined;
 }
 
-/** @param path The raft-node's directory. */
+/**
+ * Returns the error code, the message and the remedy for a refused start.
+ *
+ * @param path The raft-node's directory.
+ */
 export function describeRefusal(reason: RefusalReason, flags: Flags, path: string): RefusalDescription {
-  const text = textOf(reason, flags, path);
-  const remedy = remedyOf(reason, flags);
+  const text = refusalText(reason, flags, path);
+  const remedy = chooseRemedy(reason, flags);
   return {
-    code: CODES[reason.kind] ?? "member-identity",
+    code: ERROR_CODES[reason.kind] ?? "member-identity",
     text: remedy === undefined ? text : `${text} ${remedyText(remedy)}`,
     remedy,
   };
 }
 
-const CODES: Partial<Record<RefusalReason["kind"], RefusalDescription["code"]>> = {
+const ERROR_CODES: Partial<Record<RefusalReason["kind"], RefusalDescription["code"]>> = {
   "clone-of-running-member": "member-claimed",
   "move-unconfirmed": "join-unanswered",
   corrupt: "fenced",
@@ -77,18 +82,18 @@ const CODES: Partial<Record<RefusalReason["kind"], RefusalDescription["code"]>> 
   "brokers-unanswered": "join-unanswered",
 };
 
-function remedyOf(reason: RefusalReason, { name, peerUrls }: Flags): Remedy | undefined {
+function chooseRemedy(reason: RefusalReason, { name, peerUrls }: Flags): Remedy | undefined {
   if (reason.kind === "not-listed") return { kind: "add-member", name, peerUrls };
   if (reason.kind === "voters-began-other-cluster") return { kind: "choose-data" };
   const memberId = "memberId" in reason ? reason.memberId : undefined;
   return memberId === undefined ? undefined : { kind: "replace-member", name, peerUrls, id: hexId(memberId) };
 }
 
-function textOf(reason: RefusalReason, flags: Flags, path: string): string {
+function refusalText(reason: RefusalReason, flags: Flags, path: string): string {
   const { name, peerUrls, givenCluster: token } = flags;
   const clusterFlag = flags.isSeparateNode ? "--cluster" : "--initial-cluster-token";
-  const waited = `within ${flags.joinWaitMs / 1000} s (--broker-wait-ms)`;
-  const emptied = `Cannot start ${name} as a member of an existing cluster: ${path} is empty. A member that lost its directory must not come back under its id`;
+  const withinTimeout = `within ${flags.joinWaitMs / 1000} s (--broker-wait-ms)`;
+  const emptyDirectoryText = `Cannot start ${name} as a member of an existing cluster: ${path} is empty. A member that lost its directory must not come back under its id`;
   switch (reason.kind) {
     case "half-restored":
       return `Cannot start from ${path}: a restore into it was interrupted, so it holds only a part of the backup. Empty it and restore again.`;
@@ -112,7 +117,7 @@ function textOf(reason: RefusalReason, flags: Flags, path: string): string {
       const why =
         reason.kind === "move-unlisted"
           ? "the member list doesn't have the new address"
-          : `no leader has confirmed the new address ${waited}`;
+          : `no leader has confirmed the new address ${withinTimeout}`;
       return (
         `Cannot start ${name} at ${peerUrls.join()}: its data last ran at ${reason.from.join()}, and ${why}. If the member has moved, run ` +
         `\`etcdctl member update ${hexId(reason.movedId)} --peer-urls=${peerUrls.join()}\` and start it again. If the cluster has no quorum ` +
@@ -140,8 +145,8 @@ function textOf(reason: RefusalReason, flags: Flags, path: string): string {
         `there, and then start all members. To begin without those data, start each one with --ignore-backups-until ${reason.last.timeText}.`
       );
     case "old-initial-backup": {
-      const { named, newest, doubt, last } = reason;
-      const [why, first] =
+      const { named: backupId, newest, doubt, last } = reason;
+      const [why, advice] =
         newest === undefined
           ? [
               `may not be the newest state of ${flags.cluster}. ${doubt}`,
@@ -151,18 +156,18 @@ function textOf(reason: RefusalReason, flags: Flags, path: string): string {
               `is not the newest state of ${flags.cluster}`,
               `For the newest state, give all initial members --initial-backup ${newest}`,
             ];
-      return `Cannot begin a cluster with backup ${named}, which ${why}. ${first}. To begin with this backup and without the later writes, give them --ignore-backups-until ${last.timeText}.`;
+      return `Cannot begin a cluster with backup ${backupId}, which ${why}. ${advice}. To begin with this backup and without the later writes, give them --ignore-backups-until ${last.timeText}.`;
     }
     case "corrupt":
       return `Cannot start: ${reason.explanation}`;
     case "force-needs-whole-data":
       return `Cannot start: --force-new-cluster can't use corrupt data. Leave the flag out. ${reason.explanation}`;
     case "retired": {
-      const reading = reason.retirement.extraWrites
+      const howToRead = reason.retirement.extraWrites
         ? ` ${remedyText({ kind: "read-kept-writes", path })}`
         : "";
       return (
-        `Cannot start ${name}: ${retirementText(reason.retirement)}. Its data are kept as they are.${reading} It must not come back under its id. ` +
+        `Cannot start ${name}: ${retirementText(reason.retirement)}. Its data are kept as they are.${howToRead} It must not come back under its id. ` +
         "If the majority is lost for good, use `quorate recover`. The following advice needs a majority."
       );
     }
@@ -172,10 +177,10 @@ function textOf(reason: RefusalReason, flags: Flags, path: string): string {
         "other member has the data, it may be the only copy. It must not come back under its id."
       );
     case "emptied":
-      return `${emptied}.`;
+      return `${emptyDirectoryText}.`;
     case "empty-but-existing":
       return (
-        `${emptied}; use --initial-cluster-state new only for a cluster that never ran, and join only for a member that was just ` +
+        `${emptyDirectoryText}; use --initial-cluster-state new only for a cluster that never ran, and join only for a member that was just ` +
         "added and never ran. With --auto-heal it replaces itself."
       );
     case "has-run-before":
@@ -196,10 +201,10 @@ function textOf(reason: RefusalReason, flags: Flags, path: string): string {
     case "join-refused":
       return `--join ${joinProblemsText({ ...reason, token })}.`;
     case "join-unanswered":
-      return `no member of --join has answered ${waited}. ${joinProblemsText({ ...reason, token })}. Give --join the peer URL of a member that runs.`;
+      return `no member of --join has answered ${withinTimeout}. ${joinProblemsText({ ...reason, token })}. Give --join the peer URL of a member that runs.`;
     case "brokers-unanswered":
       return (
-        `no member of the cluster ${flags.cluster} has answered at the brokers ${waited}. ` +
+        `no member of the cluster ${flags.cluster} has answered at the brokers ${withinTimeout}. ` +
         `With --nats-url, --join needs the ${clusterFlag} of the others, and a user of their account.`
       );
     case "voters-began-other-cluster":

@@ -8,18 +8,18 @@ export interface MemberPlace {
 }
 
 /** Returns what an operator can do about another cluster. */
-export function remedyFor({ twin, split, restorePoints }: OtherCluster, at?: MemberPlace): Remedy {
+export function remedyFor({ twin, split, restorePoints }: OtherCluster, location?: MemberPlace): Remedy {
   if (restorePoints !== undefined) return { kind: "choose-restore" };
   if (split !== undefined)
-    return split === "cancelling" ? { kind: "await-cancel" } : { kind: "keep-side", at };
+    return split === "cancelling" ? { kind: "await-cancel" } : { kind: "keep-side", at: location };
   return { kind: twin === undefined ? "choose-cluster" : "separate-copy" };
 }
 
-/** Says what has happened, for the log, the health pages and `quorate doctor`. */
+/** Describes the conflict with another cluster, for the log, the health pages and `quorate doctor`. */
 export function otherClusterText(other: OtherCluster): string {
   const { url, isSuccessor, isUnrelated, twin, split, restorePoints } = other;
   if (restorePoints !== undefined)
-    return `the members were not restored to the same point, and refuse each other. ${restorePoints.map(sideText).join("; ")}`;
+    return `the members were not restored to the same point, and refuse each other. ${restorePoints.map(restoredSideText).join("; ")}`;
   if (split === "held")
     return `split brain: a recovery has replaced this cluster by the one at ${url}, but this one has taken writes since. It has stopped serving, and keeps its data`;
   if (split === "serving")
@@ -37,66 +37,66 @@ export function otherClusterText(other: OtherCluster): string {
     : `a member of the cluster that quorate recover replaced still runs at ${url}`;
 }
 
-function sideText({ members, revision, clusterId }: RestoredSide): string {
+function restoredSideText({ members, revision, clusterId }: RestoredSide): string {
   const point = revision === undefined ? "not restored" : `restored to revision ${revision}`;
   return `${members.join(", ")}: ${point} (cluster ${clusterId})`;
 }
 
-/** Writes that a member has kept in a directory of their own, because its cluster lacks them. */
+/** Writes that a member has quarantined in a directory of their own, because its cluster lacks them. */
 export interface KeptWrites {
   readonly path: string;
   /** The first revision that the cluster may lack. `undefined`: it is unknown. */
   readonly fromRevision?: number | undefined;
-  /** `undefined`: the data could not be read. */
+  /** The last revision of the quarantined data. `undefined` if they could not be read. */
   readonly toRevision?: number | undefined;
-  /** The cluster has lost them by itself. No operator has given them up with a recovery or a failover. */
+  /** Set if the cluster lost these writes by accident: no operator has given them up with a recovery or a failover. */
   readonly isUnconfirmed?: true | undefined;
 }
 
 /** What an operator can do about a member or a cluster. The simulation follows each kind, and checks that it helps. */
 export type Remedy =
-  /** These members are silent, and the cluster needs them. */
+  /** Start these members: they are unresponsive, and the cluster needs them. */
   | { readonly kind: "start"; readonly members: readonly string[] }
-  /** No majority can be heard from here. It may still run behind a broken network. */
+  /** Restore the quorum. No majority is reachable from here, though one may still run behind a network partition. */
   | {
       readonly kind: "restore-majority";
-      /** The voters that don't answer. Missing if this member has no data, or if nobody could tell. */
+      /** The unresponsive voters. Missing if this member has no data, or if nobody could name them. */
       readonly silent?: readonly string[] | undefined;
-      /** The most up-to-date member that answers. */
+      /** The most up-to-date member that responds, on whose machine the recovery should run. */
       readonly at?: MemberPlace | undefined;
-      /** Set if standbys answer. */
+      /** The site to fail over to. Set if standbys respond. */
       readonly standbySite?: string | undefined;
     }
-  /** A split brain after a recovery. `at` is a member of the side that tells of it. */
+  /** Choose one side of a split brain after a recovery. `at` is a member of the side that reports it. */
   | { readonly kind: "keep-side"; readonly at?: MemberPlace | undefined }
   | { readonly kind: "await-cancel" }
-  /** Empty initial members wait for these initial members. `mayLeaveOut`: the flag `--initial-cluster-without` exists here. */
+  /** Start these initial members, for which the empty ones wait. `mayLeaveOut` is true if this service has the flag `--initial-cluster-without`. */
   | { readonly kind: "start-founders"; readonly members: readonly string[]; readonly mayLeaveOut: boolean }
-  /** The member must not come back under its id, which is in hexadecimal. */
+  /** Replace the member, which must not come back under its id. `id` is in hexadecimal. */
   | {
       readonly kind: "replace-member";
       readonly name: string;
       readonly id: string;
       readonly peerUrls: readonly string[];
     }
-  /** The cluster doesn't know this process. */
+  /** Add this process as a member, because the cluster doesn't know it. */
   | { readonly kind: "add-member"; readonly name: string; readonly peerUrls: readonly string[] }
-  /** Two clusters have met. */
+  /** Choose one of two clusters of the same name that have found each other. */
   | { readonly kind: "choose-cluster" }
-  /** Members were restored to different points. */
+  /** Choose one restore point, because members were restored to different ones. */
   | { readonly kind: "choose-restore" }
-  /** A restored member needs these members for its first majority. */
+  /** Start these members, which a restored member needs for its first majority. */
   | { readonly kind: "start-after-restore"; readonly members: readonly string[] }
-  /** A clone of a cluster runs beside the original, with the same ids. */
+  /** Make a clone a cluster of its own. It runs beside the original, with the same ids. */
   | { readonly kind: "separate-copy" }
-  /** The other voters run another cluster, so this member's own cluster can never have a majority again. */
+  /** Choose between this member's data and the cluster that the other voters run. This member's own cluster can never have a majority again. */
   | { readonly kind: "choose-data" }
   | { readonly kind: "read-kept-writes"; readonly path: string };
 
-const ADD_AGAIN =
+const HOW_TO_ADD_AGAIN =
   "with --join in place of --initial-cluster if the members have --auto-heal, or as `quorate member add` prints it. A raft-node that is still listed needs only --auto-heal";
 
-/** Returns the advice for a person. */
+/** Returns the text that tells an operator how to apply a remedy. */
 export function remedyText(remedy: Remedy): string {
   switch (remedy.kind) {
     case "start":
@@ -106,11 +106,11 @@ export function remedyText(remedy: Remedy): string {
         "A member that runs already says in its log what it waits for."
       );
     case "restore-majority": {
-      const { silent = [], at, standbySite } = remedy;
+      const { silent: unresponsive = [], at, standbySite } = remedy;
       const where =
         standbySite === undefined ? ` on the machine of ${at?.name ?? "a member that has its data"}` : "";
       return (
-        `If ${silent.join(", ") || "the other members"} still ${silent.length === 1 ? "has its" : "have their"} data, start ${silent.length === 1 ? "it" : "them"}, or repair the network: that loses nothing. ` +
+        `If ${unresponsive.join(", ") || "the other members"} still ${unresponsive.length === 1 ? "has its" : "have their"} data, start ${unresponsive.length === 1 ? "it" : "them"}, or repair the network: that loses nothing. ` +
         "Members with empty disks can't bring the quorum back, also if they run. If it is lost for good, " +
         `run \`${recoveryCommand(remedy)}\`${where}. It shows what is lost, and asks first.`
       );
@@ -131,15 +131,15 @@ export function remedyText(remedy: Remedy): string {
             "to the running cluster later.";
     case "replace-member":
       return (
-        `Start it with --auto-heal: it then replaces itself. Or remove it (\`${toolFor(remedy)} member remove ${remedy.id}\`), add it again ` +
-        `(\`${addCommand(remedy)}\`), start it with an empty directory and --initial-cluster-state ${stateOfAdded(remedy)}, and ${promotion(remedy)}.`
+        `Start it with --auto-heal: it then replaces itself. Or remove it (\`${adminToolFor(remedy)} member remove ${remedy.id}\`), add it again ` +
+        `(\`${addCommand(remedy)}\`), start it with an empty directory and --initial-cluster-state ${initialClusterStateText(remedy)}, and ${promotionText(remedy)}.`
       );
     case "add-member":
-      return `Add it first (\`${addCommand(remedy)}\`), start it with --initial-cluster-state ${stateOfAdded(remedy)}, and ${promotion(remedy)}.`;
+      return `Add it first (\`${addCommand(remedy)}\`), start it with --initial-cluster-state ${initialClusterStateText(remedy)}, and ${promotionText(remedy)}.`;
     case "choose-cluster":
       return (
         "Each cluster may have writes that the other lacks, so choose the one that stays. Stop all members of the other one, and move " +
-        `their data directories away. Then start them as new members of the one that stays: ${ADD_AGAIN}.`
+        `their data directories away. Then start them as new members of the one that stays: ${HOW_TO_ADD_AGAIN}.`
       );
     case "choose-restore":
       return (
@@ -156,7 +156,7 @@ export function remedyText(remedy: Remedy): string {
     case "choose-data":
       return (
         "To go on with these data, start this member with --force-new-cluster; writes that " +
-        `only the others had are missing there. To join the others instead, move the data directory away, and start it ${ADD_AGAIN}.`
+        `only the others had are missing there. To join the others instead, move the data directory away, and start it ${HOW_TO_ADD_AGAIN}.`
       );
     case "read-kept-writes":
       return (
@@ -174,11 +174,11 @@ export function recoveryCommand({
 }: Omit<Extract<Remedy, { kind: "restore-majority" }>, "kind">): string {
   if (standbySite !== undefined) return `quorate site failover ${standbySite}`;
   if (at?.dataDir === undefined) return "quorate recover";
-  const isPlain = /^[\w./-]+$/.test(at.dataDir);
-  return `quorate recover --data-dir ${isPlain ? at.dataDir : `'${at.dataDir.replaceAll("'", "'\\''")}'`}`;
+  const needsNoQuotes = /^[\w./-]+$/.test(at.dataDir);
+  return `quorate recover --data-dir ${needsNoQuotes ? at.dataDir : `'${at.dataDir.replaceAll("'", "'\\''")}'`}`;
 }
 
-/** Says which writes were kept, as the end of a sentence: "revisions 5 to 9". */
+/** Names a range of quarantined or lost revisions, as the end of a sentence: "revisions 5 to 9". */
 export function keptRevisionsText({ fromRevision, toRevision }: Omit<KeptWrites, "path">): string {
   if (toRevision === undefined) return "writes that could not be counted";
   if (fromRevision === undefined) return `the last revisions up to ${toRevision}`;
@@ -188,30 +188,30 @@ export function keptRevisionsText({ fromRevision, toRevision }: Omit<KeptWrites,
     : `revisions ${fromRevision} to ${toRevision}`;
 }
 
-interface Added {
+interface MemberToAdd {
   readonly name: string;
   readonly peerUrls: readonly string[];
 }
 
-/** Whoever runs `quorate member` with etcd's flags has etcdctl. It can't add a raft-node, which has no peer URL. */
-function toolFor({ peerUrls }: Added): string {
+/** Returns the CLI that the advice names. An operator who runs `quorate member` with etcd's flags has etcdctl. But etcdctl can't add a raft-node, which has no peer URL. */
+function adminToolFor({ peerUrls }: MemberToAdd): string {
   return peerUrls.length === 0 ? "quorate" : "etcdctl";
 }
 
-function promotion(added: Added): string {
-  return `give it a vote (\`${toolFor(added)} member promote\` with its new id)`;
+function promotionText(member: MemberToAdd): string {
+  return `give it a vote (\`${adminToolFor(member)} member promote\` with its new id)`;
 }
 
-/** A raft-node listens at no peer URL, but `member add` needs one that no other member has. */
-export function listedPeerUrls({ name, peerUrls }: Added): readonly string[] {
+/** Returns the peer URLs under which a member is in the member list. A raft-node listens at no peer URL, but `member add` needs a unique one, so it gets a placeholder. */
+export function listedPeerUrls({ name, peerUrls }: MemberToAdd): readonly string[] {
   return peerUrls.length > 0 ? peerUrls : [`http://${name}:2380`];
 }
 
-function addCommand(added: Added): string {
-  return `${toolFor(added)} member add ${added.name} --learner --peer-urls=${listedPeerUrls(added).join()}`;
+function addCommand(member: MemberToAdd): string {
+  return `${adminToolFor(member)} member add ${member.name} --learner --peer-urls=${listedPeerUrls(member).join()}`;
 }
 
-/** Only `quorate member` has peer URLs. A raft-node gets its new id from the command. */
-function stateOfAdded({ peerUrls }: Added): string {
+/** Returns the `--initial-cluster-state` for an added member. Only `quorate member` has peer URLs. A raft-node gets its new id from `member add`. */
+function initialClusterStateText({ peerUrls }: MemberToAdd): string {
   return peerUrls.length === 0 ? "join and the new --member-id, if it has that flag" : "existing";
 }

@@ -7,10 +7,10 @@ export type Unfitness =
   | { readonly kind: "corrupt"; readonly why: string }
   | { readonly kind: "log-lost" };
 
-/** Returns a part of a sentence. */
-export function unfitnessText(unfitness: Unfitness): string {
-  if (unfitness.kind === "retired") return retirementText(unfitness.retirement);
-  return unfitness.kind === "corrupt" ? unfitness.why : "its log is gone";
+/** Says why the data can't be used, as a clause for a longer message. */
+export function unfitnessText(dataProblem: Unfitness): string {
+  if (dataProblem.kind === "retired") return retirementText(dataProblem.retirement);
+  return dataProblem.kind === "corrupt" ? dataProblem.why : "its log is gone";
 }
 
 export function retirementText({ state, extraWrites }: Pick<Retired, "state" | "extraWrites">): string {

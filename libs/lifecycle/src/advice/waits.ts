@@ -4,7 +4,7 @@ import type { NoLeader } from "../observations";
 import type { Remedy } from "./remedy";
 import { unfitnessText, type Unfitness } from "./unfit-data";
 
-/** What came back from a peer URL. Without a `problem`, a member of another cluster than the wanted one has answered. */
+/** Why a peer URL led to no usable member. If `problem` is `undefined`, a member responded there, but it belongs to the wrong cluster. */
 export interface UrlProblem {
   readonly url: string;
   readonly problem: string | undefined;
@@ -12,7 +12,7 @@ export interface UrlProblem {
 
 /** What a starting member waits for. */
 export type WaitReason =
-  /** `mayLeaveOut`: the flag `--initial-cluster-without` exists here. */
+  /** `mayLeaveOut` is true if this service has the flag `--initial-cluster-without`. */
   | { readonly kind: "founders-missing"; readonly names: readonly string[]; readonly mayLeaveOut: boolean }
   | { readonly kind: "cluster-has-run"; readonly hasLostData: boolean; readonly copies: readonly FoundCopy[] }
   | {
@@ -23,7 +23,7 @@ export type WaitReason =
     }
   | { readonly kind: "node-id-unknown"; readonly cluster: string }
   | { readonly kind: "member-id-unknown" }
-  /** `from`: the peer URLs of the last start. */
+  /** `from` has the peer URLs of the last start. */
   | { readonly kind: "move-unconfirmed"; readonly from: readonly string[] }
   | { readonly kind: "two-clusters" | "restored-apart" }
   | { readonly kind: "target-unreadable"; readonly problem: string }
@@ -36,18 +36,20 @@ export type WaitReason =
     }
   | { readonly kind: "rejoin-silent"; readonly problems: readonly UrlProblem[] }
   | { readonly kind: "no-room"; readonly hindrance: string }
-  /** `unfitness`: the member still has its old data. */
+  /** `dataProblem` is set if the member still has its old data, and says why it can't use them. */
   | { readonly kind: "admission"; readonly delay: AdmissionDelay; readonly unfitness?: Unfitness };
 
+/** Why the leader has not admitted a member yet. */
 export type AdmissionDelay =
-  /** `hearsOtherLeader`: a cluster other than the member's own has a leader. */
+  /** `seesOtherLeader` is true if a cluster other than the member's own has a leader. */
   | (NoLeader & { readonly hearsOtherLeader: boolean })
   | { readonly kind: "leader-waits"; readonly why: string };
 
+/** What the operator is told about a waiting member. */
 export interface WaitDescription {
   readonly text: string;
   readonly remedy?: Remedy | undefined;
-  /** The wait is usual at first, as for initial members, which rarely start at the same moment. */
+  /** Whether the wait is normal at first, as for initial members, which rarely start at the same moment. */
   readonly isUsual?: boolean;
 }
 
@@ -123,8 +125,8 @@ export function describeWait(reason: WaitReason): WaitDescription {
     case "no-room":
       return { text: `healing waits: ${reason.hindrance}` };
     case "admission": {
-      const { delay, unfitness } = reason;
-      const data = unfitness ? `. This member can't go on with its data: ${unfitnessText(unfitness)}` : "";
+      const { delay, unfitness: dataProblem } = reason;
+      const data = dataProblem ? `. This member can't go on with its data: ${unfitnessText(dataProblem)}` : "";
       if (delay.kind === "leader-waits") return { text: `healing waits: ${delay.why}${data}` };
       // The member's own cluster may be gone for good, with another one in its place.
       const remedy =
@@ -134,11 +136,11 @@ export function describeWait(reason: WaitReason): WaitDescription {
   }
 }
 
-export function noLeaderText(found: NoLeader): string {
-  if (found.kind === "two-leaders")
-    return `TWO CLUSTERS of this name run, led by ${found.names.join(" and by ")}`;
+export function noLeaderText(noLeader: NoLeader): string {
+  if (noLeader.kind === "two-leaders")
+    return `TWO CLUSTERS of this name run, led by ${noLeader.names.join(" and by ")}`;
   const running =
-    found.heard.length === 0 ? "No member with data answers" : `Only ${found.heard.join(", ")} can be heard`;
+    noLeader.heard.length === 0 ? "No member with data answers" : `Only ${noLeader.heard.join(", ")} can be heard`;
   return `this member sees no leader. ${running}. Healing needs a majority of the voters without this member, which a cluster of one or two never has. A witness can stand in for that majority, unless this member has served alone`;
 }
 
@@ -161,6 +163,6 @@ export function joinProblemsText(join: {
   );
 }
 
-function problemsText(problems: readonly UrlProblem[], ofOtherCluster: string): string {
-  return problems.map(({ url, problem = ofOtherCluster }) => `${url}: ${problem}`).join("; ");
+function problemsText(problems: readonly UrlProblem[], otherClusterText: string): string {
+  return problems.map(({ url, problem = otherClusterText }) => `${url}: ${problem}`).join("; ");
 }

@@ -21,11 +21,12 @@ import type { ClusterHasRun } from "../join";
 import type { Agreement, MemberRecord } from "../record";
 import { checkTarget, type BackupFindings } from "./backup-target";
 
+/** The input of {@link decideBootstrap}: this initial member, and the responses of the other ones. */
 export interface FoundingSituation {
   readonly self: bigint;
   /** The id of this initial member's data directory, which is empty. */
   readonly directoryId: string;
-  /** The initial members in `--initial-cluster-without`. This initial member may begin although they do not answer. */
+  /** The ids of the initial members in `--initial-cluster-without`. The bootstrap may go ahead although they don't respond. */
   readonly without: readonly bigint[];
   readonly hasInitialBackup?: boolean | undefined;
   readonly others: readonly AskedFounder[];
@@ -33,63 +34,63 @@ export interface FoundingSituation {
 }
 
 export type FoundingDecision =
-  /** `isNew`: no initial member has begun yet. */
+  /** `isNew` is true if no initial member has begun yet, so this one makes the agreement. */
   | { readonly kind: "begin"; readonly agreement: Agreement; readonly isNew: boolean }
-  /** `missing` initial members have not answered. Empty while another initial member is about to begin. */
+  /** `missing` names the initial members that have not responded. It is empty while another initial member is about to begin. */
   | { readonly kind: "wait"; readonly missing: readonly string[] }
   | ({ readonly kind: "has-run" } & ClusterHasRun);
 
 /** Decides whether an initial member with an empty disk may begin. It may if the cluster began with this disk, or if every initial member is empty. */
-export function decideFounding(situation: FoundingSituation): FoundingDecision {
-  const { self, directoryId, others, clusterIdOf } = situation;
-  const begun = others.flatMap(({ name, answer }) => (answer?.kind === "begun" ? [{ name, ...answer }] : []));
-  const knownAs = begun.map(({ agreement }) => agreement?.directories.get(self));
-  const followed = begun[knownAs.indexOf(directoryId)]?.agreement;
-  if (followed !== undefined) return { kind: "begin", agreement: followed, isNew: false };
-  if (begun.length > 0) {
-    const hasLostData = knownAs.some((known) => known !== undefined);
-    return { kind: "has-run", hasLostData, copies: begun.map(({ name, copy }) => ({ name, copy })) };
+export function decideFounding(input: FoundingSituation): FoundingDecision {
+  const { self, directoryId, others, clusterIdOf: deriveClusterId } = input;
+  const startedMembers = others.flatMap(({ name, answer }) => (answer?.kind === "begun" ? [{ name, ...answer }] : []));
+  const agreedDirectoryIds = startedMembers.map(({ agreement }) => agreement?.directories.get(self));
+  const existingAgreement = startedMembers[agreedDirectoryIds.indexOf(directoryId)]?.agreement;
+  if (existingAgreement !== undefined) return { kind: "begin", agreement: existingAgreement, isNew: false };
+  if (startedMembers.length > 0) {
+    const hasLostData = agreedDirectoryIds.some((agreedId) => agreedId !== undefined);
+    return { kind: "has-run", hasLostData, copies: startedMembers.map(({ name, copy }) => ({ name, copy })) };
   }
 
-  const present = [{ ...situation, id: self }, ...others.flatMap(emptyOne)];
+  const present = [{ ...input, id: self }, ...others.flatMap(asEmptyMember)];
   // The flag of any one initial member counts for all.
-  const leftOut = new Set(present.flatMap(({ without }) => without));
-  const silent = others.filter(({ answer }) => answer === undefined);
+  const excluded = new Set(present.flatMap(({ without: excludedIds }) => excludedIds));
+  const unresponsive = others.filter(({ answer }) => answer === undefined);
   const missing = isMajority(present.length, others.length + 1)
-    ? silent.filter(({ id }) => !leftOut.has(id))
-    : silent;
+    ? unresponsive.filter(({ id }) => !excluded.has(id))
+    : unresponsive;
   if (missing.length > 0) return { kind: "wait", missing: missing.map(({ name }) => name) };
 
   const directories = new Map(present.map((founder) => [founder.id, founder.directoryId]));
-  const deciding = present.map(({ id }) => id).filter((id) => !leftOut.has(id));
-  if (deciding.some((id) => id < self) || !deciding.includes(self)) return { kind: "wait", missing: [] };
+  const eligibleIds = present.map(({ id }) => id).filter((id) => !excluded.has(id));
+  if (eligibleIds.some((id) => id < self) || !eligibleIds.includes(self)) return { kind: "wait", missing: [] };
   const hasInitialBackup = present.some((founder) => founder.hasInitialBackup) || undefined;
   return {
     kind: "begin",
-    agreement: { clusterId: clusterIdOf(directories), directories, hasInitialBackup },
+    agreement: { clusterId: deriveClusterId(directories), directories, hasInitialBackup },
     isNew: true,
   };
 }
 
-/** Returns what an initial member says before it runs. */
+/** Returns the response that an initial member gives to the other ones while it is still starting. */
 export function founderAnswer(
   { directoryId = "", agreement, identity }: MemberRecord,
   flags: Pick<Flags, "without" | "hasInitialBackup" | "backupTarget" | "ignoreBackupsUntil">,
   findings: BackupFindings = {},
 ): FounderAnswer {
-  const { without, hasInitialBackup } = flags;
+  const { without: excludedIds, hasInitialBackup } = flags;
   const isEmpty = agreement === undefined && identity === undefined;
   return isEmpty
     ? {
         kind: "empty",
         directoryId,
-        without,
+        without: excludedIds,
         hasInitialBackup,
         awaitsTarget: checkTarget(flags, findings) !== undefined || undefined,
       }
     : { kind: "begun", agreement, copy: undefined };
 }
 
-function emptyOne({ id, answer }: AskedFounder) {
+function asEmptyMember({ id, answer }: AskedFounder) {
   return answer?.kind === "empty" ? [{ id, ...answer }] : [];
 }

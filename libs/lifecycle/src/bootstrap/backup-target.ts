@@ -8,9 +8,13 @@
 import type { Answers, Flags, ListedBackups } from "../facts";
 import { ask, refuse, wait, type Step } from "../step";
 
-/** Whether there are no backups but those that the operator has given up. @param until `--ignore-backups-until`. */
+/**
+ * Whether the backup target has no backups except those that the operator has chosen to ignore.
+ *
+ * @param until The value of `--ignore-backups-until`.
+ */
 export function areBackupsGivenUp({ last, listedAt }: ListedBackups, until: number | undefined): boolean {
-  // A time in the future would not expire. But the clock of an agent may have been ahead.
+  // A time in the future is not accepted, because it would also cover later backups. But the clock of a backup agent may have been ahead.
   return (
     last === undefined ||
     (until !== undefined && last.time <= until && until <= Math.max(listedAt, last.time))
@@ -21,9 +25,9 @@ export function areBackupsGivenUp({ last, listedAt }: ListedBackups, until: numb
 export type BackupFindings = { readonly [Name in "backups" | "initialBackup"]?: Answers[Name] | undefined };
 
 /**
- * This comes before the agreement, which binds every later start. A refused initial member must still be able to join a cluster that comes back.
+ * Checks that the backup target and the initial backup allow a new cluster. This comes before the agreement, which binds every later start: a refused initial member must still be able to join a cluster that comes back.
  *
- * @returns `undefined` if this initial member's initial backup and its target allow a new cluster.
+ * @returns The next step, or `undefined` if they allow a new cluster.
  */
 export function checkTarget(
   flags: Pick<Flags, "hasInitialBackup" | "backupTarget" | "ignoreBackupsUntil">,

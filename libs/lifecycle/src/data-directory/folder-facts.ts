@@ -1,7 +1,7 @@
 import type { LogEnd } from "@quorate/lineage";
 import type { Identity } from "../record";
 
-/** What the directory `member` holds. The *mark* of a takeover, an empty directory `taken-over-ID`, doesn't count as contents. */
+/** What the subdirectory `member` holds. The *marker* of a takeover, an empty directory `taken-over-ID`, doesn't count as contents. */
 export type Contents = "nothing" | "etcd" | "quorate" | "other";
 
 type Ids = Pick<Identity, "memberId" | "clusterId">;
@@ -10,27 +10,27 @@ type Ids = Pick<Identity, "memberId" | "clusterId">;
  * What is in a data directory. Operators replace or remove its directory `member` as they do for etcd. After a takeover, `member` has etcd's
  * files, and Quorate's directory lies beside it.
  *
- * Some facts are costly or can't be read in every directory, so each may be read only when it is needed. Times are milliseconds since 1970.
- * A wrong clock or a copy falsifies them, so they decide only in directories without marks.
+ * Some fields are costly or can't be read in every directory, so each may be read only when it is needed. Times are milliseconds since 1970.
+ * A wrong clock or a copy falsifies them, so they decide only in directories without markers.
  */
 export interface FolderFacts {
-  /** The directory into which a restore did not finish. */
+  /** The path of the directory into which a restore did not finish, if there is one. */
   readonly halfRestored: string | undefined;
   readonly contents: Contents;
-  /** `member` holds another directory of that name. */
+  /** Whether `member` contains another directory named `member`. */
   readonly isNested: boolean;
-  /** What `member.json` beside `member` says. */
+  /** The identity in the file `member.json` beside `member`. */
   readonly stored: (Ids & Pick<Identity, "hasRun">) | undefined;
-  /** Whose log is in `member`, if it is one of Quorate. */
+  /** The ids in the anchor file of the log in `member`, if that is a log of Quorate. */
   readonly anchored: Ids | undefined;
-  /** When `member` came into the directory. */
+  /** When `member` was created in, or moved into, the data directory. */
   readonly arrivedAt: number;
   /** When Quorate last ran in `member`. `undefined`: the directory is a copy with new times. */
   readonly ranAt: number | undefined;
-  /** The last start has marked etcd's restored database, if the directory had one. So a database without that mark has come since. */
+  /** Whether the last start put a marker on etcd's restored database, if the directory had one. A database without that marker then arrived later. */
   readonly marksRestores: boolean;
   readonly etcd: EtcdFiles;
-  /** `undefined`: no takeover has begun here. */
+  /** Quorate's own subdirectory. `undefined` if no takeover has begun here. */
   readonly own: OwnDirectory | undefined;
 }
 
@@ -44,37 +44,37 @@ export interface EtcdFiles {
         readonly snapshots: readonly LogEnd[];
       }
     | undefined;
-  /** etcd's data end behind its log if a leader has just sent a snapshot. `undefined`: they can't be read. */
+  /** Where etcd's data end. That is past the end of its log if a leader has just sent a snapshot. `undefined` if they can't be read. */
   readonly end: LogEnd | undefined;
-  /** Its database comes from a restore, and a member has marked it as seen. */
+  /** Whether etcd's database comes from a restore, and has the marker that a member leaves once it has seen it. */
   readonly isSeen: boolean;
-  /** When its log was last written. */
+  /** When etcd's log was last written. */
   readonly ranAt: number;
-  /** When its database was last written. */
+  /** When etcd's database was last written. */
   readonly writtenAt: number;
-  /** When its database was put here. */
+  /** When etcd's database was put into the directory. */
   readonly placedAt: number;
 }
 
-/** Quorate's directory in a directory that it takes over. */
+/** The subdirectory that Quorate creates in a data directory that it takes over from etcd. */
 export interface OwnDirectory {
-  /** Whether `member` has the mark of this directory. */
+  /** Whether `member` contains the marker of this takeover. */
   readonly isMarked: boolean;
-  /** This directory has given `member` its mark, so a `member` without it is another one. */
+  /** Whether this takeover has put its marker into `member`. A `member` without the marker is then a different directory. */
   readonly needsMark: boolean;
-  /** The takeover has come so far that the member needs etcd's files no more. */
+  /** Whether the takeover has come so far that the member no longer needs etcd's files. */
   readonly hasData: boolean;
   readonly memberId: bigint | undefined;
   /** Where etcd's data ended when the takeover began. */
   readonly taken: LogEnd | undefined;
   readonly takenAt: number;
-  /** The member has voted on whose log the cluster continues. */
+  /** Whether the member has voted in the ballot that chooses whose log the cluster continues. */
   readonly hasPromised: boolean;
-  /** That vote has a result. */
+  /** Whether that ballot has chosen a log. */
   readonly isChosen: boolean;
-  /** The ends of etcd's logs in those directories of the directory that have the mark. */
+  /** The ends of etcd's logs in all subdirectories of the data directory that contain the marker. */
   readonly markedLogs: readonly LogEnd[];
   readonly ranAt: number;
-  /** False for a copy with new times. */
+  /** Whether the file times are the original ones. False for a copy with new times. */
   readonly hasTrueTimes: boolean;
 }

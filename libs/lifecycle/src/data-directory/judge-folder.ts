@@ -2,17 +2,18 @@ import { compareLogEnds } from "@quorate/lineage";
 import type { FolderFacts, OwnDirectory } from "./folder-facts";
 import { hasIgnoredReplacement, isRenamedOnAdvice } from "../migrations";
 
-/** What has happened to `member` since the last start. As for etcd, it decides which data the member has. */
+/** What has happened to the subdirectory `member` since the last start. As in etcd, that subdirectory decides which data the member has. */
 export type FolderVerdict =
   | { readonly kind: "unchanged" }
-  /** The rest of the directory is out of date, and goes into quarantine. */
+  /** The rest of the data directory is out of date, and is quarantined. */
   | { readonly kind: "outdated"; readonly change: FolderChange }
-  /** It was replaced, but the member has gone on with the former data since. */
+  /** `member` was replaced, but the member has gone on with the former data since. */
   | { readonly kind: "ignored" }
   | { readonly kind: "refused"; readonly problem: FolderProblem };
 
 export type FolderChange = "removed" | "replaced" | "etcd-ran-again";
 
+/** Why a data directory can't be used until an operator has put it in order. */
 export type FolderProblem =
   | { readonly kind: "half-restored"; readonly directory: string }
   /** `member/member` exists. */
@@ -36,89 +37,90 @@ const UNCHANGED: FolderVerdict = { kind: "unchanged" };
 const REMOVED: FolderVerdict = { kind: "outdated", change: "removed" };
 const REPLACED: FolderVerdict = { kind: "outdated", change: "replaced" };
 const MIXED = refused({ kind: "mixed" });
-/** A restore ends the log in this term, be it etcd's or Quorate's. The first leader begins the next one. */
+/** The term in which a restored log ends, both with etcd's restore and with Quorate's. The first leader begins the next term. */
 export const RESTORED_TERM = 1;
 /** Files whose times are closer than this may have been copied or touched by one command. */
-const SAME_COMMAND_MS = 1000;
+const TIMESTAMP_TOLERANCE_MS = 1000;
 
-export function judgeFolder(facts: FolderFacts, flags: FolderFlags): FolderVerdict {
-  const { halfRestored, own } = facts;
-  if (halfRestored !== undefined) return refused({ kind: "half-restored", directory: halfRestored });
-  return own === undefined ? judgeOwn(facts, flags) : judgeTakenOver(facts, own, flags);
+/** Finds out whether an operator has removed or replaced the subdirectory `member` since the last start. */
+export function judgeFolder(state: FolderFacts, flags: FolderFlags): FolderVerdict {
+  const { halfRestored: halfRestoredPath, own: takeover } = state;
+  if (halfRestoredPath !== undefined) return refused({ kind: "half-restored", directory: halfRestoredPath });
+  return takeover === undefined ? classifyNative(state, flags) : classifyTakenOver(state, takeover, flags);
 }
 
-/** In a directory that Quorate began, `member` holds the data, and `member.json` beside it says whose they are. */
-function judgeOwn(facts: FolderFacts, { forceNewCluster }: FolderFlags): FolderVerdict {
-  const { stored, contents } = facts;
-  if (stored === undefined || contents === "other") return UNCHANGED;
-  if (contents === "nothing") return stored.hasRun ? REMOVED : UNCHANGED;
+/** Classifies a data directory that Quorate created. There `member` holds the data, and `member.json` beside it says whose they are. */
+function classifyNative(state: FolderFacts, { forceNewCluster }: FolderFlags): FolderVerdict {
+  const { stored: storedIdentity, contents } = state;
+  if (storedIdentity === undefined || contents === "other") return UNCHANGED;
+  if (contents === "nothing") return storedIdentity.hasRun ? REMOVED : UNCHANGED;
   if (contents === "etcd") return REPLACED;
   // An etcd that was started here by mistake has no snapshot in the first term.
-  const isRestored = facts.etcd.log?.snapshots.some(({ term }) => term === RESTORED_TERM) === true;
-  const isNew = (): boolean => facts.marksRestores || facts.etcd.placedAt > (facts.ranAt ?? Infinity);
-  if (isRestored && !facts.etcd.isSeen && isNew()) return MIXED;
-  const found = facts.anchored ?? stored;
+  const isRestored = state.etcd.log?.snapshots.some(({ term }) => term === RESTORED_TERM) === true;
+  const isNewRestore = (): boolean => state.marksRestores || state.etcd.placedAt > (state.ranAt ?? Infinity);
+  if (isRestored && !state.etcd.isSeen && isNewRestore()) return MIXED;
+  const dataIds = state.anchored ?? storedIdentity;
   // --force-new-cluster changes the cluster's id in the data first.
-  const isSame =
-    found.memberId === stored.memberId && (forceNewCluster || found.clusterId === stored.clusterId);
-  return isSame ? UNCHANGED : REPLACED;
+  const hasSameIds =
+    dataIds.memberId === storedIdentity.memberId && (forceNewCluster || dataIds.clusterId === storedIdentity.clusterId);
+  return hasSameIds ? UNCHANGED : REPLACED;
 }
 
-/** In a directory that was taken over, the data are in Quorate's directory. They count as long as `member` has their mark. */
-function judgeTakenOver(facts: FolderFacts, own: OwnDirectory, flags: FolderFlags): FolderVerdict {
-  const { contents } = facts;
-  if (contents === "nothing" || contents === "other") return judgeWithoutData(facts, own, flags);
-  if (own.needsMark && !own.isMarked) return REPLACED;
-  if (contents === "quorate") return own.isMarked ? MIXED : replacedUnmarked(facts, own);
-  return judgeEtcdFiles(facts, own);
+/** Classifies a data directory that was taken over from etcd. The data are in Quorate's own subdirectory, and are valid as long as `member` has their marker. */
+function classifyTakenOver(state: FolderFacts, takeover: OwnDirectory, flags: FolderFlags): FolderVerdict {
+  const { contents } = state;
+  if (contents === "nothing" || contents === "other") return classifyWithoutData(state, takeover, flags);
+  if (takeover.needsMark && !takeover.isMarked) return REPLACED;
+  if (contents === "quorate") return takeover.isMarked ? MIXED : classifyUnmarkedReplacement(state, takeover);
+  return classifyEtcdFiles(state, takeover);
 }
 
-function judgeWithoutData(facts: FolderFacts, own: OwnDirectory, flags: FolderFlags): FolderVerdict {
-  const { contents } = facts;
-  const { isMarked, needsMark } = own;
-  if (facts.isNested) return refused({ kind: "nested" });
-  if (contents === "other" && needsMark && !isMarked) return refused({ kind: "replaced-by-other-files" });
-  if (!own.hasData) {
+function classifyWithoutData(state: FolderFacts, takeover: OwnDirectory, flags: FolderFlags): FolderVerdict {
+  const { contents } = state;
+  const { isMarked: hasMarker, needsMark: expectsMarker } = takeover;
+  if (state.isNested) return refused({ kind: "nested" });
+  if (contents === "other" && expectsMarker && !hasMarker) return refused({ kind: "replaced-by-other-files" });
+  if (!takeover.hasData) {
     // A new cluster without keys would look as if the takeover had worked.
-    const looksDone = own.isChosen && flags.initialClusterState === "new";
-    if (contents === "nothing" && !isMarked && !looksDone) return REMOVED;
+    const looksDone = takeover.isChosen && flags.initialClusterState === "new";
+    if (contents === "nothing" && !hasMarker && !looksDone) return REMOVED;
     return refused({ kind: "etcd-data-gone" });
   }
-  return isMarked || !needsMark || isRenamedOnAdvice(own) ? UNCHANGED : REMOVED;
+  return hasMarker || !expectsMarker || isRenamedOnAdvice(takeover) ? UNCHANGED : REMOVED;
 }
 
-function judgeEtcdFiles(facts: FolderFacts, own: OwnDirectory): FolderVerdict {
-  const { etcd } = facts;
-  const { taken, isMarked } = own;
-  const log = taken && etcd.log;
-  if (taken === undefined || log?.last === undefined) return UNCHANGED;
-  const order = compareLogEnds(log.last, taken);
+function classifyEtcdFiles(state: FolderFacts, takeover: OwnDirectory): FolderVerdict {
+  const { etcd } = state;
+  const { taken: logEndAtTakeover, isMarked: hasMarker } = takeover;
+  const log = logEndAtTakeover && etcd.log;
+  if (logEndAtTakeover === undefined || log?.last === undefined) return UNCHANGED;
+  const comparison = compareLogEnds(log.last, logEndAtTakeover);
   const isRestored = log.last.term === RESTORED_TERM;
-  const isSameMember = log.memberId === (own.memberId ?? log.memberId);
-  if (isSameMember && !isRestored && order > 0) return judgeLaterEtcd(facts, own);
-  if (!isSameMember || (order !== 0 && compareLogEnds(etcd.end ?? taken, taken) !== 0))
-    return isMarked ? REPLACED : replacedUnmarked(facts, own);
+  const isSameMember = log.memberId === (takeover.memberId ?? log.memberId);
+  if (isSameMember && !isRestored && comparison > 0) return classifyAfterEtcdRan(state, takeover);
+  if (!isSameMember || (comparison !== 0 && compareLogEnds(etcd.end ?? logEndAtTakeover, logEndAtTakeover) !== 0))
+    return hasMarker ? REPLACED : classifyUnmarkedReplacement(state, takeover);
   // The log ends where it did at the takeover. It may still be a new restore, because the logs of all restores of one cluster end at the
   // same entry.
   if (!isRestored || etcd.isSeen) return UNCHANGED;
-  if (facts.marksRestores) return isMarked ? MIXED : REPLACED;
-  if (!own.hasTrueTimes) return UNCHANGED;
-  if (etcd.writtenAt < own.takenAt + SAME_COMMAND_MS) return UNCHANGED;
-  if (isMarked) return etcd.writtenAt > own.ranAt ? MIXED : UNCHANGED;
-  return facts.arrivedAt > own.ranAt ? REPLACED : UNCHANGED;
+  if (state.marksRestores) return hasMarker ? MIXED : REPLACED;
+  if (!takeover.hasTrueTimes) return UNCHANGED;
+  if (etcd.writtenAt < takeover.takenAt + TIMESTAMP_TOLERANCE_MS) return UNCHANGED;
+  if (hasMarker) return etcd.writtenAt > takeover.ranAt ? MIXED : UNCHANGED;
+  return state.arrivedAt > takeover.ranAt ? REPLACED : UNCHANGED;
 }
 
-/** etcd has run again since the takeover began. */
-function judgeLaterEtcd({ etcd }: FolderFacts, own: OwnDirectory): FolderVerdict {
-  if (own.hasData) return refused({ kind: "diverged", etcdRanAt: etcd.ranAt, quorateRanAt: own.ranAt });
+/** Classifies a data directory in which etcd has run again since the takeover began. */
+function classifyAfterEtcdRan({ etcd }: FolderFacts, takeover: OwnDirectory): FolderVerdict {
+  if (takeover.hasData) return refused({ kind: "diverged", etcdRanAt: etcd.ranAt, quorateRanAt: takeover.ranAt });
   // A member that has promised nothing in the takeover's ballot may begin again, because no other member relies on it.
-  return own.hasPromised
+  return takeover.hasPromised
     ? refused({ kind: "etcd-ran-during-takeover" })
     : { kind: "outdated", change: "etcd-ran-again" };
 }
 
-function replacedUnmarked(facts: FolderFacts, own: OwnDirectory): FolderVerdict {
-  return hasIgnoredReplacement(facts, own) ? { kind: "ignored" } : REPLACED;
+function classifyUnmarkedReplacement(state: FolderFacts, takeover: OwnDirectory): FolderVerdict {
+  return hasIgnoredReplacement(state, takeover) ? { kind: "ignored" } : REPLACED;
 }
 
 function refused(problem: FolderProblem): FolderVerdict {

@@ -1,7 +1,7 @@
 import type { Identity, MemberRecord } from "../record";
 
 /**
- * Work that a start must finish before it may look at the data.
+ * Work that a start must finish before it may read the data.
  * - "settling": an operator may have replaced `member/`.
  * - "quarantine": a kill has interrupted the move of old data.
  * - "initial-backup": the initial members have agreed on a new cluster, and this one has not restored its first data yet.
@@ -11,30 +11,30 @@ import type { Identity, MemberRecord } from "../record";
 export type UnfinishedWork =
   "settling" | "quarantine" | "initial-backup" | "recovery-in-place" | "recovery-by-restore";
 
-/** What is on the disk. */
+/** What a starting member finds on its disk. */
 export interface Folder {
-  /** The raft-node's directory, for texts. */
+  /** The raft-node's directory, for messages. */
   readonly path: string;
   readonly unfinished?: UnfinishedWork | undefined;
-  /** "member": a log that may have voted. "unused-log": a first start has ended before the member could vote. */
+  /** What the directory holds. "member" is a log with which the member may have voted. "unused-log" is left by a first start that ended before the member could vote. */
   readonly contents:
     "empty" | "unused-log" | "member" | "log-lost" | "other-files" | "half-restored" | "half-taken-over";
   readonly record: MemberRecord;
   /** The ids in the anchor file of a separate raft-node. */
   readonly anchor?: Pick<Identity, "memberId" | "clusterId"> | undefined;
-  /** Whether data were quarantined here. Such a directory must never found a cluster. */
+  /** Whether data were quarantined here. Such a directory must never bootstrap a cluster. */
   readonly hasQuarantined?: boolean | undefined;
   readonly corruption?: Corruption | undefined;
   /** The member whose data etcd has left here, until Quorate has data of its own. */
   readonly etcd?: Pick<Identity, "memberId" | "clusterId" | "cluster" | "peers"> | undefined;
 }
 
-/** What a member has noted when it found its data corrupt. It is fenced until that part is quarantined. */
+/** What a member recorded when it found its data corrupt. It is fenced until the corrupt part is quarantined. */
 export interface Corruption {
   readonly part: "state" | "log";
   readonly why: string;
   readonly isOnlyCopy: boolean;
   readonly memberId: bigint | undefined;
-  /** Says what happened, and what a person can do. */
+  /** A text that says what happened, and what an operator can do. */
   readonly explanation: string;
 }

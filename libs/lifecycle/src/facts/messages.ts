@@ -1,8 +1,7 @@
 /**
- * What members and their brokers tell each other.
+ * The messages that members and their brokers exchange.
  *
- * Members on connected brokers exchange *leader notices*. But the brokers of two clusters have different names, and refuse to connect. All
- * that one learns of the other then is its *greeting*, the first line on a new connection, and the name under which it calls.
+ * Members on connected brokers exchange *leader notices*. But the brokers of two clusters have different names, and refuse to connect. All that one then learns of the other is its *server info*, the NATS `INFO` line at the start of a connection, and the name under which it dials.
  */
 import type { Ancestor, ClusterIdentity, Lineage } from "@quorate/lineage";
 import type { Agreement, Vacated } from "../record";
@@ -10,46 +9,48 @@ import type { Agreement, Vacated } from "../record";
 export interface BrokerName {
   /** The name of the cluster. */
   readonly cluster: string;
-  /** Brokers connect only if this is equal. It is the name of the cluster, with the cluster id if that was forced or recovered. */
+  /** The NATS cluster name. Brokers connect only if it is equal. It is the name of the cluster, followed by the cluster id if the cluster was forced or recovered. */
   readonly brokerCluster: string;
 }
 
+/** What the broker at a peer URL says about its member in its NATS `INFO` line. */
 export interface Greeting extends BrokerName {
   readonly url: string;
   /** The name of the broker's member. */
   readonly name: string;
   /** The clusters that the member's cluster has replaced. */
   readonly ancestors: readonly Ancestor[];
-  /** The broker is that of this process, which has more addresses than it advertises. */
+  /** Set if the broker is this process's own, which is reachable at more addresses than it advertises. */
   readonly isSelf?: boolean | undefined;
 }
 
+/** Why a peer URL gave no server info of a member. */
 export interface NoGreeting {
   readonly url: string;
   readonly problem: string;
-  /** The problem doesn't go away by waiting. */
+  /** Whether the problem is permanent, so that waiting doesn't help. */
   readonly isFinal: boolean;
 }
 
-/** A running member's view of who leads. */
+/** A leader notice: a running member's announcement of its term and its leader. */
 export interface Notice extends Surroundings {
   readonly sender: bigint;
   readonly name: string;
   readonly term: number;
   readonly leader: bigint | undefined;
-  /** Those that the sender advertises. The list of members may have others. */
+  /** The peer URLs that the sender advertises. The member list may have others. */
   readonly peerUrls?: readonly string[] | undefined;
   readonly lineage?: Lineage | undefined;
 }
 
 /** What a running member tells its peers about other clusters. */
 export interface Surroundings {
-  /** The addresses that it, or any peer, has moved away from. */
+  /** The addresses that the sender, or any of its peers, has moved away from. */
   readonly vacated?: readonly Vacated[] | undefined;
-  /** A *rival* is another cluster of the same name that may have a leader. The sender meets this one itself. */
+  /** A *rival* is another cluster of the same name that may have a leader. This is one that the sender has seen itself. */
   readonly rival?: OtherCluster | undefined;
   readonly sideReport?: SideReport | undefined;
-  /** A recovery has made its cluster, and it knows of no client's write since. */
+  /** Set if a recovery has made the sender's cluster, and the sender knows of no client write since. */
   readonly isUnused?: boolean | undefined;
 }
 
@@ -68,11 +69,11 @@ export interface SideReport {
   /** The ids of the sender's cluster and of the other one. */
   readonly from: bigint;
   readonly about: bigint;
-  /** The time of the successor's last order that the predecessor knows. */
+  /** The time of the successor's last recovery intent that the predecessor knows of. */
   readonly orderedAt: number;
 }
 
-/** The states of a {@link SideReport} as they are sent. */
+/** The wire names of the states of a {@link SideReport}. */
 export const SIDE_STATE_NAMES: Readonly<Record<SideReport["state"], string>> = {
   outlived: "outlived",
   leaderless: "leaderless",
@@ -80,18 +81,22 @@ export const SIDE_STATE_NAMES: Readonly<Record<SideReport["state"], string>> = {
   used: "used",
 };
 
-/** @returns `undefined` for a state of a newer build. */
+/**
+ * Converts a wire name to the state of a {@link SideReport}.
+ *
+ * @returns `undefined` for a state that only a newer build knows.
+ */
 export function parseSideState(name: string | null | undefined): SideReport["state"] | undefined {
   return (Object.keys(SIDE_STATE_NAMES) as SideReport["state"][]).find(
     (state) => SIDE_STATE_NAMES[state] === name,
   );
 }
 
-/** Another cluster of the same name that a member has met. */
+/** Another cluster of the same name that a member has detected. */
 export interface OtherCluster {
   /** The peer URL or the name of one of its members. */
   readonly url: string;
-  /** `quorate recover` has replaced this member's cluster by the other one. */
+  /** Whether `quorate recover` has replaced this member's cluster with the other one. */
   readonly isSuccessor: boolean;
   /** Set if neither cluster was made from the other. */
   readonly isUnrelated?: boolean | undefined;
@@ -99,54 +104,51 @@ export interface OtherCluster {
   readonly mayBeIdle?: boolean | undefined;
   /** Set if the data of one cluster are a copy of the other's, and have kept its ids. It says which of the two the other cluster is. */
   readonly twin?: "original" | "copy" | undefined;
-  /**
-   * Set if a recovery has made one cluster from the other, and the older one has taken writes since. In a split brain it says what this side
-   * does. "cancelling": the other cluster is unused, and goes back by itself.
-   */
+  /** Set if a recovery has made one cluster from the other, and the older one has taken writes since. In a split brain it says what this side does: "held" (it is fenced) or "serving". "cancelling" means that the other cluster has taken no write, and returns to this one by itself. */
   readonly split?: "held" | "serving" | "cancelling" | undefined;
   /** Set if members were restored to different points: all clusters that they have begun, this one first. */
   readonly restorePoints?: readonly RestoredSide[] | undefined;
 }
 
-/** The members that have begun with the same data. */
+/** A group of members that were restored to the same point. */
 export interface RestoredSide {
   readonly members: readonly string[];
-  /** In hexadecimal. */
+  /** The id of their cluster, in hexadecimal. */
   readonly clusterId: string;
-  /** `undefined`: their cluster was not restored. */
+  /** The revision to which they were restored. `undefined` if their cluster was not restored. */
   readonly revision: number | undefined;
 }
 
 /** How much of the cluster's data a member has. */
 export interface CopyStatus extends ClusterIdentity {
   readonly revision: number;
-  /** The last index of its log. */
+  /** The last index of the member's log. */
   readonly lastIndex: number;
   readonly appliedIndex: number;
-  /** Whether it knows a leader, which means that the cluster serves. */
+  /** Whether the member knows a leader, which means that the cluster serves. */
   readonly hasLeader: boolean;
 }
 
-/** The response of an initial member to another one. */
+/** The response in which an initial member tells another one whether it is empty or has begun. */
 export type FounderAnswer =
   | {
       readonly kind: "empty";
       readonly directoryId: string;
-      /** The initial members in its `--initial-cluster-without`. */
+      /** The ids of the initial members in the responder's `--initial-cluster-without`. */
       readonly without: readonly bigint[];
       readonly hasInitialBackup?: boolean | undefined;
-      /** It has a backup target, and has not found it free of backups yet. */
+      /** Set if the responder has a backup target, and has not yet found it free of backups. */
       readonly awaitsTarget?: boolean | undefined;
     }
   | {
       readonly kind: "begun";
-      /** `undefined`: the member has none in its record, as after a restore, or if it joined later. */
+      /** The bootstrap agreement. `undefined` if the responder's record has none, as after a restore, or if it joined later. */
       readonly agreement: Agreement | undefined;
-      /** `undefined`: the member is still starting. */
+      /** How much data the responder has. `undefined` while it is still starting. */
       readonly copy: CopyStatus | undefined;
     };
 
-/** An initial member and its response. `undefined`: it has not answered. */
+/** An initial member and its response, which is `undefined` if it has not responded. */
 export interface AskedFounder {
   readonly id: bigint;
   readonly name: string;

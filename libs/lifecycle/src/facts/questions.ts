@@ -5,20 +5,20 @@ import type { AdmissionRequest, Verdict } from "./admission";
 import type { Corruption } from "./folder";
 import type { AskedFounder, BrokerName, Greeting, NoGreeting, Notice, SideReport } from "./messages";
 
-/** A question costs time, so it is asked only when a decision needs its response. That has the same name in {@link Answers}. */
+/** A query that a decision makes of its host. Each costs time, so it is made only when a decision needs the response. `about` names the field of {@link QueryResponses} that takes the response. */
 export type Question =
   | {
       readonly about: "greetings";
       readonly urls: readonly string[];
       readonly purpose: GreetingPurpose;
-      /** A slow broker at one of these URLs must not pass for an absent one. */
+      /** The URLs for which the probe must wait, because a slow broker there must not be taken for an absent one. */
       readonly waitsFor?: readonly string[];
     }
   | { readonly about: "callers" | "notices" | "members" | "voters" | "log" | "backups" | "initialBackup" }
-  /** `known`: members to ask in any case. */
+  /** `requiredIds` are the members to query in any case. */
   | { readonly about: "reports"; readonly known?: readonly bigint[] }
   | { readonly about: "founders"; readonly self: bigint }
-  /** A dry run changes nothing. It is granted if the member would be admitted now. */
+  /** Asks the leader for admission. A dry run changes nothing, and is granted if the member would be admitted now. */
   | { readonly about: "admission" | "dryRun"; readonly leader: Notice; readonly request: AdmissionRequest }
   | {
       readonly about: "past";
@@ -26,33 +26,28 @@ export type Question =
       readonly asked: readonly bigint[];
       readonly clusterIdentity: ClusterIdentity;
     }
-  /** `fork`: the entry at which a successor has branched off this cluster. */
+  /** `fork` is the log entry at which a successor has branched off this cluster. */
   | { readonly about: "ownData"; readonly fromIndex: number | undefined; readonly fork?: LogEnd | undefined }
   | { readonly about: "room"; readonly part: Corruption["part"] };
 
-/**
- * "check" doesn't wait long. "find" waits for all addresses, and "join" for the first member. "start" is a check that also calls this
- * member's own addresses, at which this process doesn't listen yet.
- */
+/** Why peer URLs are probed for their server info, which decides how long the probe waits. "check" doesn't wait long. "find" waits for all addresses, and "join" for the first member. "start" is a check that also probes this member's own addresses, at which this process doesn't listen yet. */
 export type GreetingPurpose = "start" | "check" | "find" | "join";
 
+/** The host's response to each kind of {@link HostQuery}. */
 export interface Answers {
   readonly greetings: readonly (Greeting | NoGreeting)[];
-  /** The brokers that have called this process lately, and are not connected to it. */
+  /** The brokers that have dialed this process lately, and are not connected to it. */
   readonly callers: readonly BrokerName[];
-  /** What members of other clusters have said in such calls. It comes with `callers`. */
+  /** What members of other clusters have reported in those connection attempts. It arrives together with `callers`. */
   readonly sideReports: readonly SideReport[];
   readonly founders: readonly AskedFounder[];
-  /** From all members that run on the same brokers, of whatever cluster. */
+  /** The leader notices of all members that run on the same brokers, of whatever cluster. */
   readonly notices: readonly Notice[];
-  /** The members as a majority confirms them. */
+  /** The member list, as a majority confirms it. */
   readonly members: MemberList | "unconfirmed";
-  /** The members as each running member has applied them. */
+  /** The member list as each running member has applied it. */
   readonly reports: readonly MemberReport[];
-  /**
-   * Whether this member has run before. "has-founded": the log doesn't say so, but the initial members have agreed on a directory of it.
-   * "unknown": no asked member lists it.
-   */
+  /** Whether this member has run before. "has-founded" means that the log doesn't say so, but the bootstrap agreement names a directory of this member. "unknown" means that no queried member lists it. */
   readonly past: "has-run" | "has-founded" | "never-ran" | "unknown";
   readonly admission: Verdict & { readonly askedId: bigint };
   readonly dryRun: Verdict;
@@ -69,15 +64,15 @@ export interface Answers {
     | "unreadable";
   /** The voters as this member's own data list them. None if the data can't be read. */
   readonly voters: readonly Voter[];
-  /** `hindrance` says why the disk can't take a quarantine and a new copy now. */
+  /** Whether there is disk space for a quarantine and a new copy of the data. If not, `problem` says why. */
   readonly room: { readonly hindrance: string | undefined };
   /** What `--backup-target` has under the name of this cluster. */
   readonly backups: ListedBackups | { readonly kind: "unreadable"; readonly problem: string };
-  /** "allowed": `--initial-backup` leaves out no backups in its store but those that the operator has given up. */
+  /** The result of checking `--initial-backup`. It is "allowed" if its store has no later backups, except those that the operator has chosen to ignore. */
   readonly initialBackup: "allowed" | OldInitialBackup;
 }
 
-/** Either `newest` is the id of the newest state, or `doubt` says why the backups don't tell that. */
+/** An `--initial-backup` that is not, or may not be, the newest state. Either `newest` is the id of the newest backup, or `doubt` says why the backups don't show which that is. */
 export interface OldInitialBackup {
   readonly kind: "old-initial-backup";
   readonly named: string;
@@ -86,7 +81,7 @@ export interface OldInitialBackup {
   readonly doubt?: string;
 }
 
-/** Times are in milliseconds since 1970. */
+/** The result of listing the backup target. Times are in milliseconds since 1970. */
 export interface ListedBackups {
   readonly kind: "listed";
   /** The latest backup, whether it can be restored or not. `undefined`: there is none. */
@@ -94,11 +89,12 @@ export interface ListedBackups {
   readonly listedAt: number;
 }
 
+/** An entry of the member list. */
 export interface ListedMember {
   readonly id: bigint;
   readonly name?: string;
   readonly peerUrls: readonly string[];
-  /** A member publishes them at its first start. So one that has them has run. */
+  /** A member publishes its client URLs at its first start. So a member that has some has run. */
   readonly clientUrls: readonly string[];
   readonly role: MemberRole;
 }
@@ -108,6 +104,7 @@ export interface MemberList {
   readonly members: readonly ListedMember[];
 }
 
+/** The member list as one running member has applied it. */
 export interface MemberReport extends MemberList {
   readonly memberId: bigint;
   readonly appliedIndex: number;
@@ -118,18 +115,18 @@ export interface OwnData {
   readonly last: LogEnd;
   readonly committed: LogEnd;
   readonly revision: number;
-  /** No entry from the question's `fromIndex` on has an earlier revision. */
+  /** The first revision that the entries from the query's `fromIndex` on may have written. */
   readonly fromRevision: number | undefined;
   /** The last time at which the member saw an election or a write. */
   readonly ledAt?: number | undefined;
   /** Whether the member is a learner, both at `committed` and at the end of its log. */
   readonly isLearner?: boolean | undefined;
-  /** A recovery has made its cluster, and its log has no client's write since. */
+  /** Set if a recovery has made the member's cluster, and the log has no client write since. */
   readonly isUnused?: boolean | undefined;
-  /** The fork that the question has named. */
+  /** The fork that the query named. */
   readonly fork?: LogEnd | undefined;
-  /** The log certainly lacks the entry at `fork`. */
+  /** Set if the log certainly lacks the entry at `fork`. */
   readonly lacksFork?: boolean | undefined;
-  /** No client's write after `fork` is later than this time. `undefined`: the log has no such write. */
+  /** An upper bound for the time of the last client write after `fork`. `undefined` if the log has no such write. */
   readonly wroteAt?: number | undefined;
 }

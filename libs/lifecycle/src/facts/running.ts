@@ -8,17 +8,17 @@ import type { Answers, ListedMember } from "./questions";
 export interface RunningMember {
   readonly flags: Flags;
   readonly record: MemberRecord;
-  /** The name of its cluster. */
+  /** The name of the member's cluster. */
   readonly cluster: string;
   readonly lineage: Lineage;
   readonly memberId: bigint;
   readonly own: CopyStatus;
   readonly writes: {
-    /** It certainly has a revision that was written after this time, in milliseconds since 1970. */
+    /** A lower bound for the time of the member's newest revision, in milliseconds since 1970. */
     readonly after: number;
-    /** A recovery has made its cluster, and it has applied no client's write since. */
+    /** Whether a recovery has made the member's cluster, and the member has applied no client write since. */
     readonly isUnused: boolean;
-    /** Whether its log certainly lacks an entry. */
+    /** Whether the member's log certainly lacks this entry. */
     readonly lacks: (entry: LogEnd) => boolean;
   };
   /** The list of members, as this one has applied it. */
@@ -27,14 +27,14 @@ export interface RunningMember {
 
 /** Everything on which one review of a running member depends. */
 export interface RunningFacts extends RunningMember {
-  /** `quorate recover` has left an order in the directory. */
+  /** Whether `quorate recover` has left a recovery intent in the directory. */
   readonly hasOrder?: boolean;
-  /** A clone of its cluster has called lately, to say that it exists. */
+  /** Whether a clone of this member's cluster has dialed it lately, to announce that it exists. */
   readonly isCalledByClone?: boolean | undefined;
-  /** `founders` has the responses of the other voters. They are asked only while this member has no leader. */
+  /** The responses that the host has collected for this review. `initialMembers` has those of the other voters, which are queried only while this member has no leader. */
   readonly heard: Partial<Pick<Answers, "founders" | "notices" | "greetings" | "callers" | "sideReports">>;
   /** The `otherRestores` of the last review. */
   readonly otherRestores?: readonly Notice[] | undefined;
-  /** For how many milliseconds the reviews have said `meetsOtherBrokers`. */
+  /** For how many milliseconds the reviews have reported `seesOtherBrokers`. */
   readonly metMs: number;
 }

@@ -8,9 +8,9 @@ import type { Answers } from "./questions";
 export interface Facts {
   readonly flags: Flags;
   readonly folder: Folder;
-  /** The responses to the questions of this round. A missing response has not been asked for. */
+  /** The responses to the queries of this round. A missing response has not been requested yet. */
   readonly heard: Partial<Answers>;
-  /** The names of all members that this process has heard running, in any round. */
+  /** The names of all members that this process has seen running, in any round. */
   readonly met: readonly string[];
   /** The brokers that this process is connected to. */
   readonly network: Network | undefined;
@@ -18,26 +18,27 @@ export interface Facts {
   readonly takeover: TakeoverOutcome | undefined;
   /** Milliseconds since this process began to decide. */
   readonly elapsedMs: number;
-  /** Milliseconds since it has connected to `network`. Its broker has heard calls only since then. */
+  /** Milliseconds since the process connected to `network`. Its broker has seen incoming connections only since then. */
   readonly connectedMs: number;
   readonly drawn: Drawn;
 }
 
 /** The brokers through which a member talks to its peers. */
 export interface Network extends BrokerName {
-  /** The clusters that this one has replaced. The member's broker names them in its greeting. */
+  /** The clusters that this one has replaced. The member's broker names them in its server info. */
   readonly ancestors: readonly Ancestor[];
-  /** Peer URLs to call, in addition to those of the flags. */
+  /** Peer URLs to dial, in addition to those in the flags. */
   readonly peers: readonly string[];
-  /** Peer URLs that must not be called, even if the flags name them. */
+  /** Peer URLs that must not be dialed, even if the flags name them. */
   readonly avoided?: readonly string[] | undefined;
   /**
-   * Set if no address of `--join` answered, but a broker of this cluster called this process. That broker may only be looking for a former
+   * Set if no address of `--join` answered, but a broker of this cluster dialed this process. That broker may only be looking for a former
    * member that had the same address.
    */
   readonly hasCalled?: boolean | undefined;
 }
 
+/** How an attempt to take over etcd's data has ended. */
 export type TakeoverOutcome =
   | { readonly kind: "done" }
   /**
@@ -46,10 +47,10 @@ export type TakeoverOutcome =
    */
   | { readonly kind: "renamed"; readonly cluster: string; readonly gaveUpPreferredName: boolean };
 
-/** Random values. They are drawn anew after each change of the record. */
+/** Random ids that a decision may use. The host generates new ones after each change of the record. */
 export interface Drawn {
   readonly directoryId: string;
   readonly memberId: bigint;
-  /** Ids for a forced cluster: for one with a new name, and for one whose brokers must differ from those of its former members. */
+  /** Ids for a forced cluster: `renamed` if it gets a new name, and `separated` if it keeps its name, so that its brokers must differ from those of its former members. */
   readonly clusterId: { readonly renamed: bigint; readonly separated: bigint };
 }

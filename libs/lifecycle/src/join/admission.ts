@@ -8,44 +8,44 @@ import { firstRun } from "./first-run";
 export type AdmissionOutcome =
   | Extract<Verdict, { kind: "granted" }>
   | { readonly kind: "refused"; readonly verdict: LeaderRefusal }
-  /** `step` asks a question, or waits. */
+  /** The leader has not decided yet. `step` makes a query, or waits. */
   | { readonly kind: "pending"; readonly step: Step };
 
-/** Whether an empty directory must ask the leader for a new id. It must never found a cluster, or take an id that it had before. */
-export function needsNewId(facts: Facts): boolean {
-  return facts.flags.mustJoin || hasLeftFormerId(facts);
+/** Whether an empty directory must ask the leader for a new id. It must never bootstrap a cluster, or take an id that it had before. */
+export function needsNewId(input: Facts): boolean {
+  return input.flags.mustJoin || hasLeftFormerId(input);
 }
 
-/** Like {@link needsNewId}, but by what is on the disk alone. */
+/** Like {@link needsNewId}, but judged only by what is on the disk. */
 export function hasLeftFormerId({ folder: { hasQuarantined, record } }: Facts): boolean {
   return hasQuarantined === true || hasAskedForId(record.membership) || record.addresses.rejoin !== undefined;
 }
 
 /**
- * Draws a member id, and asks the leader until it has admitted that as a learner.
+ * Picks a random member id, and asks the leader until it has admitted that id as a learner.
  *
  * @param clusterId The cluster in which a member has run in this directory.
  */
-export function joinUnderNewId(facts: Facts, clusterId = facts.flags.givenIds?.clusterId): Step {
-  const { folder, drawn } = facts;
+export function joinUnderNewId(input: Facts, clusterId = input.flags.givenIds?.clusterId): Step {
+  const { folder, drawn: randomIds } = input;
   const { record } = folder;
-  const id = usableId(facts);
+  const id = findStoredId(input);
   if (id === undefined)
     return folder.contents === "unused-log"
       ? { kind: "quarantine", part: "data", note: { kind: "unused-log-quarantined" } }
-      : write({ ...record, membership: { state: "joining", memberId: drawn.memberId } });
-  const outcome = askLeader(facts, "admission", { id, requestedRole: requestedRoleOf(facts), clusterId });
+      : write({ ...record, membership: { state: "joining", memberId: randomIds.memberId } });
+  const outcome = askLeader(input, "admission", { id, requestedRole: requestedRoleOf(input), clusterId });
   if (outcome.kind === "pending") return outcome.step;
   if (outcome.kind === "refused")
     return {
       ...refuse({ kind: "admission-refused", verdict: outcome.verdict }),
       record: { ...record, membership: { state: "blank" } },
     };
-  return firstRun(facts, { memberId: id, clusterId: outcome.clusterId, origin: "joined" }, "admitted");
+  return firstRun(input, { memberId: id, clusterId: outcome.clusterId, origin: "joined" }, "admitted");
 }
 
-/** Returns the id that this directory has drawn earlier, unless it must draw another one. */
-function usableId({ folder: { record }, heard: { admission } }: Facts): bigint | undefined {
+/** Returns the member id that an earlier step has stored in this directory, unless a new one is needed. */
+function findStoredId({ folder: { record }, heard: { admission } }: Facts): bigint | undefined {
   const { membership, directoryId } = record;
   if (membership.state !== "joining" && membership.state !== "admitted") return undefined;
   // An admitted record without a directory id has lost files. So the member may have voted under this id already.
@@ -54,12 +54,13 @@ function usableId({ folder: { record }, heard: { admission } }: Facts): bigint |
   return isRemoved ? undefined : membership.memberId;
 }
 
-export function requestedRoleOf(facts: Facts): RequestedRole {
-  const { flags, folder, network } = facts;
+/** Returns the role for which this member asks the leader. */
+export function requestedRoleOf(input: Facts): RequestedRole {
+  const { flags, folder, network } = input;
   const { addresses, membership } = folder.record;
   const isRejoining = addresses.rejoin !== undefined;
   // A recovered cluster begins with one voter, and wants its former members back.
-  if (["return", "voter"].includes(flags.requestedRole) && (isRejoining || isClusterRecovered(facts))) {
+  if (["return", "voter"].includes(flags.requestedRole) && (isRejoining || isClusterRecovered(input))) {
     // A quarantine takes the whole record of a separate raft-node, so only the quarantined directory shows that it was a member.
     const wasMember =
       isRejoining ||
@@ -67,31 +68,35 @@ export function requestedRoleOf(facts: Facts): RequestedRole {
       (flags.isSeparateNode && folder.hasQuarantined === true) ||
       flags.requestedRole === "return";
     // A former member that the operator has removed since a failover must not take a vote back to the lost site.
-    return wasMember && isClusterFailedOver(facts) ? "standby" : "voter";
+    return wasMember && isClusterFailedOver(input) ? "standby" : "voter";
   }
   return network?.hasCalled === true ? "return" : flags.requestedRole;
 }
 
-/** @param unfitness Why the member gives up the data that it still has, for the log. */
+/**
+ * Asks the leader for admission, or for a dry run of it.
+ *
+ * @param dataProblem Why the member gives up the data that it still has, for the log.
+ */
 export function askLeader(
-  { heard, folder }: Facts,
+  { heard: responses, folder }: Facts,
   about: "admission" | "dryRun",
   request: AdmissionRequest,
-  unfitness?: Unfitness,
+  dataProblem?: Unfitness,
 ): AdmissionOutcome {
   const pending = (step: Step): AdmissionOutcome => ({ kind: "pending", step });
   const delayed = (delay: AdmissionDelay): AdmissionOutcome =>
-    pending(wait({ kind: "admission", delay, ...(unfitness && { unfitness }) }));
-  if (heard.notices === undefined) return pending(ask({ about: "notices" }));
+    pending(wait({ kind: "admission", delay, ...(dataProblem && { unfitness: dataProblem }) }));
+  if (responses.notices === undefined) return pending(ask({ about: "notices" }));
   const { id, clusterId } = request;
   const leader = findLeader(
-    heard.notices,
+    responses.notices,
     clusterId === undefined ? undefined : lineageOf(folder.record, clusterId),
   );
   if (leader.kind !== "leader")
-    return delayed({ ...leader, hearsOtherLeader: heard.notices.some(isFromLeader) });
-  const verdict =
-    about === "dryRun" ? heard.dryRun : heard.admission?.askedId === id ? heard.admission : undefined;
+    return delayed({ ...leader, hearsOtherLeader: responses.notices.some(isFromLeader) });
+  const admissionVerdict = responses.admission?.askedId === id ? responses.admission : undefined;
+  const verdict = about === "dryRun" ? responses.dryRun : admissionVerdict;
   if (verdict === undefined) return pending(ask({ about, leader: leader.notice, request }));
   if (verdict.kind === "wait") return delayed({ kind: "leader-waits", why: verdict.why });
   return verdict.kind === "granted" ? verdict : { kind: "refused", verdict };

@@ -11,10 +11,10 @@ type Ids = Pick<Identity, "memberId" | "clusterId" | "origin">;
 /**
  * Lets a member without data run under these ids. First it stores who it is, with the lineage that it learns from its peers.
  *
- * @param how "admitted": the leader has just granted the id. "listed": it comes from the initial members, the flags, etcd or the list of members.
+ * @param idSource "admitted": the leader has just granted the id. "listed": it comes from the initial members, the flags, etcd or the list of members.
  */
-export function firstRun(facts: Facts, ids: Ids, how: "admitted" | "listed" = "listed"): Step {
-  const { flags, folder } = facts;
+export function firstRun(input: Facts, ids: Ids, idSource: "admitted" | "listed" = "listed"): Step {
+  const { flags, folder } = input;
   const { record } = folder;
   const { identity, membership } = record;
   const { memberId, clusterId } = ids;
@@ -23,14 +23,14 @@ export function firstRun(facts: Facts, ids: Ids, how: "admitted" | "listed" = "l
     identity.clusterId === clusterId &&
     record.lineage?.clusterId === clusterId &&
     record.directoryId !== undefined &&
-    (how === "admitted" ? membership.state === "admitted" : !hasAskedForId(membership));
-  if (!isStored) return storeIdentity(facts, ids, how === "admitted");
+    (idSource === "admitted" ? membership.state === "admitted" : !hasAskedForId(membership));
+  if (!isStored) return storeIdentity(input, ids, idSource === "admitted");
   const lineage = lineageOf(record, clusterId);
-  // A flag that is noted now has no effect at the next start either.
+  // Recording `--force-new-cluster` now keeps it from taking effect at the next start too.
   const forced = flags.forceNewCluster ? { clusterId, token: flags.givenCluster } : undefined;
   const warnings = forced ? ([{ kind: "force-ignored", because: "joining" }] as const) : [];
   return (
-    updateOwnBroker(facts, lineage) ?? {
+    updateOwnBroker(input, lineage) ?? {
       kind: "run",
       identity: { ...identity, forced },
       lineage,
@@ -40,46 +40,45 @@ export function firstRun(facts: Facts, ids: Ids, how: "admitted" | "listed" = "l
   );
 }
 
-function storeIdentity(facts: Facts, ids: Ids, isAdmitted: boolean): Step {
-  const { flags, folder, heard, network, drawn } = facts;
+function storeIdentity(input: Facts, ids: Ids, isAdmitted: boolean): Step {
+  const { flags, folder, heard: responses, network, drawn: randomIds } = input;
   const { record } = folder;
   const { memberId, clusterId } = ids;
   const { hasRun = false, peers = [] } = record.identity ?? {};
-  const unadmitted = record.membership.state === "active" ? "active" : "blank";
-  const stored: MemberRecord = {
+  const stateWithoutAdmission = record.membership.state === "active" ? "active" : "blank";
+  const newRecord: MemberRecord = {
     ...record,
-    membership: isAdmitted ? { state: "admitted", memberId } : { state: unadmitted },
-    directoryId: record.directoryId ?? drawn.directoryId,
+    membership: isAdmitted ? { state: "admitted", memberId } : { state: stateWithoutAdmission },
+    directoryId: record.directoryId ?? randomIds.directoryId,
     identity: { name: flags.name, cluster: network?.cluster ?? flags.cluster, ...ids, hasRun, peers },
     lineage: lineageOf(record, clusterId),
   };
   // An initial member has its lineage from the agreement.
-  if (record.agreement !== undefined && !isAdmitted) return write(stored);
+  if (record.agreement !== undefined && !isAdmitted) return write(newRecord);
 
-  if (heard.notices === undefined) return ask({ about: "notices" });
+  if (responses.notices === undefined) return ask({ about: "notices" });
   // This member's vote would choose between the restore points.
-  if (areRestoredApart(heard.notices)) return wait({ kind: "restored-apart" });
-  const [told, ...others] = trustedNotices(heard.notices, clusterId, isAdmitted);
+  if (areRestoredApart(responses.notices)) return wait({ kind: "restored-apart" });
+  const [trusted, ...others] = trustedNotices(responses.notices, clusterId, isAdmitted);
   // The list of members may have come from either of two clusters with this id.
-  if (others.some((other) => !isOfCluster(other, told!.lineage))) return wait({ kind: "two-clusters" });
-  const lineage: Lineage = told?.lineage ?? { ...stored.lineage!, ancestors: network?.ancestors ?? [] };
+  if (others.some((other) => !isOfCluster(other, trusted!.lineage))) return wait({ kind: "two-clusters" });
+  const lineage: Lineage = trusted?.lineage ?? { ...newRecord.lineage!, ancestors: network?.ancestors ?? [] };
   // The member will get the list of members, which in a clone of a cluster has the addresses of the originals.
-  const vacated = mergeVacated(heard.notices.filter((notice) => isOfCluster(notice, lineage)));
+  const vacated = mergeVacated(responses.notices.filter((notice) => isOfCluster(notice, lineage)));
   return write(
-    withAddresses({ ...stored, lineage }, { vacated: vacated.length > 0 ? vacated : undefined }),
+    withAddresses({ ...newRecord, lineage }, { vacated: vacated.length > 0 ? vacated : undefined }),
     isAdmitted ? { kind: "admitted", memberId } : undefined,
   );
 }
 
-/** Returns the notices that may tell the lineage of the cluster that has given this member its id. */
+/** Returns the leader notices from which this member may take the lineage of the cluster that gave it its id. */
 function trustedNotices(notices: readonly Notice[], clusterId: bigint, isAdmitted: boolean): Notice[] {
   const hasThisId = ({ lineage }: Notice): boolean => lineage?.clusterId === clusterId;
-  const found = findLeader(notices, { clusterId });
-  if (found.kind !== "leader" || found.notice.lineage === undefined) return notices.filter(hasThisId);
-  const { notice: leader } = found;
+  const leaderLookup = findLeader(notices, { clusterId });
+  if (leaderLookup.kind !== "leader" || leaderLookup.notice.lineage === undefined) return notices.filter(hasThisId);
+  const { notice: leader } = leaderLookup;
   if (isAdmitted) return [leader];
-  // The id comes from a list of members. Another cluster's leader may have confirmed that list and be silent by now, while its followers
-  // still name it.
-  const ledByOther = notices.filter((one) => (one.leader ?? leader.sender) !== leader.sender);
+  // The id comes from a member list. Another cluster's leader may have confirmed that list and be unresponsive by now, while its followers still name it.
+  const ledByOther = notices.filter((notice) => (notice.leader ?? leader.sender) !== leader.sender);
   return [leader, ...ledByOther.filter(hasThisId)];
 }

@@ -13,35 +13,35 @@ import { ask, refuse, wait, type Step } from "../step";
 import { askLeader, joinUnderNewId } from "./admission";
 import { firstRun } from "./first-run";
 
-/** For a member or a raft-node that a person has added. */
-export function joinAsAdded(facts: Facts): Step {
-  if (!facts.flags.isSeparateNode) return joinByPeerUrls(facts);
-  const ids = facts.flags.givenIds ?? facts.folder.record.identity;
-  return ids === undefined ? findOwnId(facts) : joinById(facts, ids);
+/** Decides for a member or a raft-node that an operator has added. */
+export function joinAsAdded(input: Facts): Step {
+  if (!input.flags.isSeparateNode) return joinByPeerUrls(input);
+  const ids = input.flags.givenIds ?? input.folder.record.identity;
+  return ids === undefined ? findOwnId(input) : joinById(input, ids);
 }
 
-/** A member finds its id in the list of members. */
-function joinByPeerUrls(facts: Facts): Step {
-  const isSelf = (member: ListedMember): boolean => hasOwnUrls(facts, member);
-  const list = askForMembers(facts, isSelf);
+/** Joins as the member that has this process's peer URLs in the member list. */
+function joinByPeerUrls(input: Facts): Step {
+  const isSelf = (member: ListedMember): boolean => hasOwnUrls(input, member);
+  const list = askForMembers(input, isSelf);
   if (list === undefined) return wait({ kind: "member-id-unknown" });
   if ("kind" in list) return list;
   const self = list.members.find(isSelf);
-  if (self === undefined || hasRun(self)) return healOrRefuse(facts, self?.id);
-  return firstRun(facts, { memberId: self.id, clusterId: list.clusterId, origin: "joined" });
+  if (self === undefined || hasRun(self)) return healOrRefuse(input, self?.id);
+  return firstRun(input, { memberId: self.id, clusterId: list.clusterId, origin: "joined" });
 }
 
-/** A raft-node that knows its ids asks its peers whether it has run. */
-function joinById(facts: Facts, { memberId, clusterId }: Pick<Identity, "memberId" | "clusterId">): Step {
-  const { flags, folder, heard, drawn } = facts;
-  const { notices, past } = heard;
-  const keepId = (): Step => firstRun(facts, { memberId, clusterId, origin: "joined" });
-  // A first start that broke off goes on, unless the member has since run in another directory, such as the mount point of this one.
-  const isRepeated = folder.record.identity !== undefined;
+/** Joins a raft-node that knows its ids, after asking its peers whether it has run before. */
+function joinById(input: Facts, { memberId, clusterId }: Pick<Identity, "memberId" | "clusterId">): Step {
+  const { flags, folder, heard: responses, drawn: randomIds } = input;
+  const { notices, past: runHistory } = responses;
+  const keepId = (): Step => firstRun(input, { memberId, clusterId, origin: "joined" });
+  // An interrupted first start resumes, unless the member has since run in another directory, such as the mount point of this one.
+  const isResumed = folder.record.identity !== undefined;
   if (notices === undefined) return ask({ about: "notices" });
   const peers = notices.filter((notice) => isOfCluster(notice, { clusterId })).map(({ sender }) => sender);
-  if (isRepeated && peers.length === 0) return keepId();
-  // Only its members know the cluster's mark. Without that, this member would take messages of any cluster with the same id.
+  if (isResumed && peers.length === 0) return keepId();
+  // Only the cluster's members know the random mark of its lineage. Without the mark, this member would accept messages from any cluster with the same id.
   if (peers.length === 0)
     return wait({
       kind: "cluster-silent",
@@ -49,65 +49,73 @@ function joinById(facts: Facts, { memberId, clusterId }: Pick<Identity, "memberI
       clusterId,
       hearsOther: notices.length > 0,
     });
-  if (past === undefined)
+  if (runHistory === undefined)
     return ask({ about: "past", self: memberId, asked: peers, clusterIdentity: { clusterId } });
   // An initial member gives its directory an id before the others agree on it. So a directory without one is not the agreed one.
-  const hasLostDirectory = past === "has-founded" && folder.record.directoryId === undefined;
-  if (past === "has-run" || hasLostDirectory) return healOrRefuse(facts, memberId);
+  const hasLostDirectory = runHistory === "has-founded" && folder.record.directoryId === undefined;
+  if (runHistory === "has-run" || hasLostDirectory) return healOrRefuse(input, memberId);
   // Without a leader, the majority may need this member.
-  const isAwaited = past !== "unknown" && !notices.some(isFromLeader);
-  if (!flags.autoHeal || isAwaited || isRepeated) return keepId();
-  // It may have healed before, and lost its data under a later id. The leader then knows its name.
-  const outcome = askLeader(facts, "dryRun", { id: drawn.memberId, requestedRole: "return", clusterId });
+  const isNeededForMajority = runHistory !== "unknown" && !notices.some(isFromLeader);
+  if (!flags.autoHeal || isNeededForMajority || isResumed) return keepId();
+  // The member may have healed before, and lost its data under a later id. The leader then knows its name.
+  const outcome = askLeader(input, "dryRun", { id: randomIds.memberId, requestedRole: "return", clusterId });
   if (outcome.kind === "pending") return outcome.step;
-  return outcome.kind === "granted" ? joinUnderNewId(facts) : keepId();
+  return outcome.kind === "granted" ? joinUnderNewId(input) : keepId();
 }
 
-/** A raft-node that was not told its id finds itself in the list of members: as an initial member, or by the peer URL of `member add`. */
-export function findOwnId(facts: Facts, founderId?: bigint): Step {
-  const { flags, heard } = facts;
-  const { notices, reports, past } = heard;
+/** Finds the id of a raft-node without `--member-id` in the member list: as an initial member, or by the peer URL of `member add`. */
+export function findOwnId(input: Facts, founderId?: bigint): Step {
+  const { flags, heard: responses } = input;
+  const { notices, reports, past: runHistory } = responses;
   if (notices === undefined) return ask({ about: "notices" });
   if (reports === undefined) return ask({ about: "reports", known: notices.map(({ sender }) => sender) });
   // The notices leave out a cluster that a failover has replaced.
   const list = newestOf(
-    reports.filter(({ clusterId }) => notices.some((one) => isOfCluster(one, { clusterId }))),
+    reports.filter(({ clusterId }) => notices.some((notice) => isOfCluster(notice, { clusterId }))),
   );
   const self =
     list?.members.find(({ id }) => id === founderId) ??
-    list?.members.find((member) => hasOwnUrls(facts, member));
-  if (self !== undefined && past === "has-founded") return healOrRefuse(facts, self.id);
+    list?.members.find((member) => hasOwnUrls(input, member));
+  if (self !== undefined && runHistory === "has-founded") return healOrRefuse(input, self.id);
   // "unknown" would pass for a first start, but the members that list this one may only have been slow to answer.
-  if (self !== undefined && past !== "unknown")
-    return joinById(facts, { memberId: self.id, clusterId: list!.clusterId });
+  if (self !== undefined && runHistory !== "unknown")
+    return joinById(input, { memberId: self.id, clusterId: list!.clusterId });
   if (self === undefined && list !== undefined && notices.some(isFromLeader))
-    return healOrRefuse(facts, list.members.find(({ name }) => name === flags.name)?.id);
+    return healOrRefuse(input, list.members.find(({ name }) => name === flags.name)?.id);
   return wait({ kind: "node-id-unknown", cluster: flags.cluster });
 }
 
-/** @param formerId The id under which this member has run. `undefined`: the cluster doesn't know it. */
-export function healOrRefuse(facts: Facts, formerId: bigint | undefined): Step {
-  const { notices } = facts.heard;
+/**
+ * Lets an empty member that can't keep its id join under a new one, or refuses the start if healing is off.
+ *
+ * @param formerId The id under which this member has run. `undefined` if the cluster doesn't know it.
+ */
+export function healOrRefuse(input: Facts, formerId: bigint | undefined): Step {
+  const { notices } = input.heard;
   if (notices === undefined) return ask({ about: "notices" });
   // A recovered cluster takes its former members back also without `--auto-heal`.
-  if (facts.flags.autoHeal || isClusterRecovered(facts)) return joinUnderNewId(facts);
+  if (input.flags.autoHeal || isClusterRecovered(input)) return joinUnderNewId(input);
   // Only the notices tell a recovered cluster from a forced one. They may have been asked for before the brokers were connected.
-  if (notices.length === 0 && isAtRenamedBrokers(facts)) return wait();
+  if (notices.length === 0 && isAtRenamedBrokers(input)) return wait();
   return refuse(
     formerId === undefined ? { kind: "not-listed" } : { kind: "has-run-before", memberId: formerId },
   );
 }
 
-/** @returns `undefined` if no majority confirms a list, and none needs the voter that `isAwaited` selects. */
+/**
+ * Returns the member list, or the step that queries it.
+ *
+ * @returns `undefined` if no majority confirms a list, and the cluster doesn't depend on the voter that `isAwaited` selects.
+ */
 export function askForMembers(
-  { heard }: Facts,
+  { heard: responses }: Facts,
   isAwaited: (member: ListedMember) => boolean,
 ): MemberList | Step | undefined {
-  if (heard.members === undefined) return ask({ about: "members" });
-  if (heard.members !== "unconfirmed") return heard.members;
-  return heard.reports === undefined
+  if (responses.members === undefined) return ask({ about: "members" });
+  if (responses.members !== "unconfirmed") return responses.members;
+  return responses.reports === undefined
     ? ask({ about: "reports" })
-    : reportForAwaitedVoter(heard.reports, isAwaited);
+    : reportForAwaitedVoter(responses.reports, isAwaited);
 }
 
 /**
@@ -128,11 +136,11 @@ export function reportForAwaitedVoter(
   const answering = voters.filter(({ id }) => reports.some(({ memberId }) => memberId === id));
   const majority = majorityOf(voters.length);
   if (answering.includes(self) || answering.length >= majority) return undefined;
-  const coming = voters.filter((voter) => voter === self || !hasRun(voter));
-  return new Set([...answering, ...coming]).size >= majority ? newest : undefined;
+  const expectedVoters = voters.filter((voter) => voter === self || !hasRun(voter));
+  return new Set([...answering, ...expectedVoters]).size >= majority ? newest : undefined;
 }
 
-/** A member publishes its client URLs at its first start. */
+/** Whether a listed member has ever started. A member publishes its client URLs at its first start. */
 export function hasRun({ clientUrls }: ListedMember): boolean {
   return clientUrls.length > 0;
 }

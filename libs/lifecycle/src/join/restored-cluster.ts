@@ -1,9 +1,7 @@
 /**
- * Lets an empty member take the place that a restore on another machine has listed for it.
+ * Lets an empty member start under the id that a restore on another machine has listed for it.
  *
- * The restored member has no majority alone, so no leader can admit the others, and no majority can confirm the list of members. So a
- * listed member may start under its listed id if the running members answer that it has never run (`past` is "never-ran"). Only that
- * guards against a member that has voted and lost its disk, because a cluster stays a restored one after its first election.
+ * The restored member has no majority alone, so no leader can admit the others, and no majority can confirm the member list. So a listed member may start under its listed id if the running members respond that it has never run (`runHistory` is "never-ran"). Only that guards against a member that has voted and lost its disk, because a cluster stays a restored one after its first election.
  */
 import type { Facts, ListedMember } from "../facts";
 import { isOfCluster } from "../observations";
@@ -12,28 +10,30 @@ import { firstRun } from "./first-run";
 import { hasOwnUrls, newestOf } from "./listed-member";
 
 /**
+ * Returns the next step of an empty member that a restored cluster lists.
+ *
  * @param ownId The id that the flags give this member, if they do.
- * @returns `undefined` if no restored cluster has such a place, or the notices have not been asked for yet.
+ * @returns `undefined` if no restored cluster lists this member, or the leader notices have not been requested yet.
  */
-export function takeRestoredPlace(facts: Facts, ownId: bigint | undefined): Step | undefined {
-  const { flags, heard } = facts;
-  const { notices = [], reports, past } = heard;
+export function takeRestoredPlace(input: Facts, ownId: bigint | undefined): Step | undefined {
+  const { flags, heard: responses } = input;
+  const { notices = [], reports, past: runHistory } = responses;
   // Of two clusters, only one with a leader gets members.
   const { lineage } = notices.find(({ leader }) => leader !== undefined) ?? notices[0] ?? {};
   if (lineage?.origin === undefined) return undefined;
   const { clusterId } = lineage;
   if (clusterId !== (flags.givenIds?.clusterId ?? clusterId)) return undefined;
-  const asked = notices.filter((notice) => isOfCluster(notice, lineage)).map(({ sender }) => sender);
+  const peerIds = notices.filter((notice) => isOfCluster(notice, lineage)).map(({ sender }) => sender);
   if (reports === undefined) return ask({ about: "reports", known: notices.map(({ sender }) => sender) });
   const isSelf = (member: ListedMember): boolean =>
     ownId === undefined
-      ? member.name === flags.name && (flags.isSeparateNode || hasOwnUrls(facts, member))
+      ? member.name === flags.name && (flags.isSeparateNode || hasOwnUrls(input, member))
       : member.id === ownId;
   const self = newestOf(reports.filter((report) => report.clusterId === clusterId))?.members.find(isSelf);
   if (self === undefined || notices.some(({ sender }) => sender === self.id)) return undefined;
-  if (past === undefined)
-    return ask({ about: "past", self: self.id, asked, clusterIdentity: { clusterId, mark: lineage.mark } });
-  return past === "never-ran"
-    ? firstRun(facts, { memberId: self.id, clusterId, origin: "joined" })
+  if (runHistory === undefined)
+    return ask({ about: "past", self: self.id, asked: peerIds, clusterIdentity: { clusterId, mark: lineage.mark } });
+  return runHistory === "never-ran"
+    ? firstRun(input, { memberId: self.id, clusterId, origin: "joined" })
     : undefined;
 }

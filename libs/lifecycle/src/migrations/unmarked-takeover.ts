@@ -1,16 +1,16 @@
-// The first builds that took over from etcd left no mark in its directory `member`. These two rules judge the directories that they have left.
+// The first builds that took over from etcd left no marker in its subdirectory `member`. These two rules classify the data directories that they left.
 import { compareLogEnds, type LogEnd } from "@quorate/lineage";
 
 /**
  * Whether `member` is missing because its operator has chosen the data of Quorate. Those builds said to rename it, after etcd had run again.
  * The renamed directory then has a longer log than the takeover saw.
  */
-export function isRenamedOnAdvice(own: {
+export function isRenamedOnAdvice(takeover: {
   readonly taken: LogEnd | undefined;
   readonly markedLogs: readonly LogEnd[];
 }): boolean {
-  const { taken, markedLogs } = own;
-  return taken !== undefined && markedLogs.some((last) => compareLogEnds(last, taken) > 0);
+  const { taken: logEndAtTakeover, markedLogs: markedLogEnds } = takeover;
+  return logEndAtTakeover !== undefined && markedLogEnds.some((last) => compareLogEnds(last, logEndAtTakeover) > 0);
 }
 
 /**
@@ -19,8 +19,8 @@ export function isRenamedOnAdvice(own: {
  */
 export function hasIgnoredReplacement(
   folder: { readonly arrivedAt: number; readonly stored: object | undefined },
-  own: { readonly hasTrueTimes: boolean; readonly ranAt: number },
+  takeover: { readonly hasTrueTimes: boolean; readonly ranAt: number },
 ): boolean {
   // `quorate restore` of a whole directory brings `member.json`, too.
-  return own.hasTrueTimes && own.ranAt > folder.arrivedAt && folder.stored === undefined;
+  return takeover.hasTrueTimes && takeover.ranAt > folder.arrivedAt && folder.stored === undefined;
 }

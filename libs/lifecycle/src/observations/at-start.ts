@@ -1,54 +1,51 @@
-// What a starting member can see. A function that returns a `Question` needs that answer first.
+// What a starting member can observe of other clusters. A function that returns a `HostQuery` needs that query's response first.
 import { ancestorIn, ANCESTORS_MAX, supersedes, type Lineage } from "@quorate/lineage";
 import type { Facts, Question } from "../facts";
 import { lineageOf, vacatedUrls, type Identity } from "../record";
 import { greeted, withoutOriginals } from "./greetings";
 import { isBinding, sightingsAt, successorsAmong, type Successor } from "./successors";
 
-/** Returns the members of clusters that have replaced this member's, the one that counts first. */
-export function lookForSuccessors(facts: Facts, identity: Identity): Successor[] | Question {
-  const { flags, folder, heard } = facts;
+/** Returns the members of clusters that have replaced this member's cluster. The one that decides comes first. */
+export function lookForSuccessors(input: Facts, identity: Identity): Successor[] | Question {
+  const { flags, folder, heard: responses } = input;
   const { record } = folder;
   const own = lineageOf(record, identity.clusterId);
   if (!flags.hasOwnBroker)
     return successorsAmong(record.notedSuccessor ? [{ lineage: record.notedSuccessor, where: "" }] : [], own);
-  if (heard.greetings === undefined) return greetingsQuestion(facts, identity);
-  const sightings = sightingsAt(withoutOriginals(greeted(heard.greetings), record.addresses));
-  return successorsAmong(sightings, own).filter((one) => isBinding(one, record, own));
+  if (responses.greetings === undefined) return greetingsQuestion(input, identity);
+  const sightings = sightingsAt(withoutOriginals(greeted(responses.greetings), record.addresses));
+  return successorsAmong(sightings, own).filter((successor) => isBinding(successor, record, own));
 }
 
-/** Returns the question that asks who answers at each peer URL that this member knows. */
-export function greetingsQuestion(facts: Facts, identity: Identity): Question {
-  return { about: "greetings", urls: knownUrls(facts, identity), purpose: "check" };
+/** Returns the query for the server info at each peer URL that this member knows. */
+export function greetingsQuestion(input: Facts, identity: Identity): Question {
+  return { about: "greetings", urls: knownUrls(input, identity), purpose: "check" };
 }
 
 /** Whether any listed peer runs in a cluster that names this member's cluster as replaced. */
-export function hasSuccessorAtPeers({ flags, folder, heard }: Facts, identity: Identity): boolean | Question {
+export function hasSuccessorAtPeers({ flags, folder, heard: responses }: Facts, identity: Identity): boolean | Question {
   if (!flags.hasOwnBroker) return false;
-  if (heard.greetings === undefined) return { about: "greetings", urls: identity.peers, purpose: "check" };
+  if (responses.greetings === undefined) return { about: "greetings", urls: identity.peers, purpose: "check" };
   const own = lineageOf(folder.record, identity.clusterId);
-  return successorsAmong(sightingsAt(greeted(heard.greetings)), own).length > 0;
+  return successorsAmong(sightingsAt(greeted(responses.greetings)), own).length > 0;
 }
 
-/**
- * Returns the address at which this very member runs already, if its data directory is a clone. Two brokers of one name don't connect, so
- * only a call finds it, and only before this process listens itself.
- */
-export function lookForRunningSelf(facts: Facts, identity: Identity): string | undefined | Question {
-  const { flags, folder, heard, network } = facts;
+/** Returns the address at which this very member already runs, if this data directory is a clone. Two brokers of one name don't connect, so only a probe finds the original, and only before this process listens itself. */
+export function lookForRunningSelf(input: Facts, identity: Identity): string | undefined | Question {
+  const { flags, folder, heard: responses, network } = input;
   if (!flags.hasOwnBroker || network !== undefined) return undefined;
-  const own = [...flags.peerUrls, ...(folder.record.addresses.own ?? [])];
-  if (heard.greetings === undefined)
+  const ownUrls = [...flags.peerUrls, ...(folder.record.addresses.own ?? [])];
+  if (responses.greetings === undefined)
     return {
       about: "greetings",
-      urls: [...own, ...knownUrls(facts, identity)],
+      urls: [...ownUrls, ...knownUrls(input, identity)],
       purpose: "start",
-      waitsFor: own,
+      waitsFor: ownUrls,
     };
   const brokers = flags.brokersOf(identity.cluster, identity.clusterId);
-  return greeted(heard.greetings).find(
+  return greeted(responses.greetings).find(
     ({ url, name, brokerCluster }) =>
-      own.includes(url) && name === identity.name && brokerCluster === brokers,
+      ownUrls.includes(url) && name === identity.name && brokerCluster === brokers,
   )?.url;
 }
 
@@ -58,16 +55,16 @@ export function lastListenedUrls({ flags, folder }: Facts): readonly string[] {
 }
 
 /** Whether `quorate recover` or a failover has made the cluster that this process has found. */
-export function isClusterRecovered({ network, heard }: Facts): boolean {
-  const lineages = [network, ...(heard.notices ?? []).map(({ lineage }) => lineage)];
-  return lineages.some((one) => one?.ancestors.length);
+export function isClusterRecovered({ network, heard: responses }: Facts): boolean {
+  const lineages = [network, ...(responses.notices ?? []).map(({ lineage }) => lineage)];
+  return lineages.some((lineage) => lineage?.ancestors.length);
 }
 
 export function isClusterFailedOver({ heard: { notices = [] } }: Facts): boolean {
   return notices.some(({ lineage }) => lineage?.ancestors[0]?.isFailover === true);
 }
 
-/** Whether this process is at the brokers of the cluster that its flags would found. Any others show that the cluster has run. */
+/** Whether this process is connected to the brokers of the cluster that its flags would bootstrap. Any other brokers show that the cluster has run. */
 export function isAtFoundingBrokers({ flags, network }: Facts): boolean {
   return network?.brokerCluster === flags.cluster;
 }
@@ -77,42 +74,38 @@ export function isAtRenamedBrokers({ network }: Facts): boolean {
   return network?.brokerCluster !== network?.cluster;
 }
 
-/**
- * Returns the facts without what a recovery has outdated. On shared brokers, a member hears the replaced cluster beside the new one, and
- * the `--cluster-id` of a raft-node still names the cluster from before all recoveries.
- */
-export function withoutReplacedClusters(facts: Facts): Facts {
-  const { flags, folder, heard } = facts;
-  if (flags.hasOwnBroker) return facts;
-  const notices = heard.notices?.filter(({ lineage }) => !isSuperseded(lineage, facts));
-  const current = { ...facts, heard: notices === undefined ? heard : { ...heard, notices } };
-  const successor = successorOfGivenId(current);
+/** Returns the input without what a recovery has made obsolete. On shared brokers, a member sees the replaced cluster beside the new one, and the `--cluster-id` of a raft-node still names the cluster from before all recoveries. */
+export function withoutReplacedClusters(input: Facts): Facts {
+  const { flags, folder, heard: responses } = input;
+  if (flags.hasOwnBroker) return input;
+  const notices = responses.notices?.filter(({ lineage }) => !isSuperseded(lineage, input));
+  const current = { ...input, heard: notices === undefined ? responses : { ...responses, notices } };
+  const successor = findSuccessorOfExplicitId(current);
   if (successor === undefined) return current;
-  // Data of a successor make `--force-new-cluster` a leftover. Obeying it would skip the checks of a normal start, and the member would
-  // restart for ever.
+  // If the data belong to a successor, `--force-new-cluster` is a leftover. Obeying it would skip the checks of a normal start, and the member would restart for ever.
   const forceNewCluster = flags.forceNewCluster && folder.record.membership.state !== "active";
-  const givenIds = { ...flags.givenIds!, clusterId: successor.clusterId };
-  return { ...current, flags: { ...flags, forceNewCluster, givenIds } };
+  const explicitIds = { ...flags.givenIds!, clusterId: successor.clusterId };
+  return { ...current, flags: { ...flags, forceNewCluster, givenIds: explicitIds } };
 }
 
-function successorOfGivenId({ flags, folder: { record }, heard }: Facts): Lineage | undefined {
-  const { givenIds, forceNewCluster } = flags;
-  if (givenIds === undefined) return undefined;
-  const replacesGivenId = (lineage: Lineage | undefined): boolean =>
-    lineage !== undefined && ancestorIn(lineage, givenIds) !== undefined;
+function findSuccessorOfExplicitId({ flags, folder: { record }, heard: responses }: Facts): Lineage | undefined {
+  const { givenIds: explicitIds, forceNewCluster } = flags;
+  if (explicitIds === undefined) return undefined;
+  const replacesExplicitId = (lineage: Lineage | undefined): boolean =>
+    lineage !== undefined && ancestorIn(lineage, explicitIds) !== undefined;
   if (record.membership.state !== "active")
-    return heard.notices?.map(({ lineage }) => lineage).find(replacesGivenId);
+    return responses.notices?.map(({ lineage }) => lineage).find(replacesExplicitId);
   // After many recoveries the lineage may have dropped the given id. The member id still tells whether these are the right data.
   const mayHaveDroppedId = record.lineage?.ancestors.length === ANCESTORS_MAX && !forceNewCluster;
-  return replacesGivenId(record.lineage) || mayHaveDroppedId ? record.lineage : undefined;
+  return replacesExplicitId(record.lineage) || mayHaveDroppedId ? record.lineage : undefined;
 }
 
 function isSuperseded(lineage: Lineage | undefined, { heard: { notices = [] }, folder }: Facts): boolean {
-  const known = [folder.record.notedSuccessor, ...notices.map((notice) => notice.lineage)];
+  const knownLineages = [folder.record.notedSuccessor, ...notices.map((notice) => notice.lineage)];
   // A member that has not met the successor yet doesn't know that its cluster has outlived it. A peer of it may.
-  const told =
-    known.find((one) => one?.outlived !== undefined && one.clusterId === lineage?.clusterId) ?? lineage;
-  return told !== undefined && known.some((other) => other !== undefined && supersedes(other, told));
+  const bestInformed =
+    knownLineages.find((candidate) => candidate?.outlived !== undefined && candidate.clusterId === lineage?.clusterId) ?? lineage;
+  return bestInformed !== undefined && knownLineages.some((other) => other !== undefined && supersedes(other, bestInformed));
 }
 
 function knownUrls({ flags, folder }: Facts, { peers }: Identity): string[] {

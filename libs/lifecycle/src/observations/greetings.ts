@@ -2,17 +2,17 @@ import { parseHexId } from "@quorate/base";
 import type { Answers, BrokerName, Greeting } from "../facts";
 import { vacatedUrls, type Addresses } from "../record";
 
-/** Returns the greetings that came from members. */
-export function greeted(greetings: Answers["greetings"] = []): Greeting[] {
-  return greetings.filter((greeting) => "brokerCluster" in greeting);
+/** Returns the server infos of the probes that succeeded. */
+export function greeted(probes: Answers["greetings"] = []): Greeting[] {
+  return probes.filter((probe) => "brokerCluster" in probe);
 }
 
-/** Returns the id of a forced or recovered cluster, which ends the name of its brokers. */
+/** Returns the id of a forced or recovered cluster, which is the suffix of its brokers' NATS cluster name. */
 export function clusterIdIn({ cluster, brokerCluster }: BrokerName): bigint | undefined {
   return brokerCluster === cluster ? undefined : parseHexId(brokerCluster.slice(cluster.length + 1));
 }
 
-/** Leaves out whoever answers at a vacated address. A recovery or a split brain of the original doesn't concern its clone. */
+/** Drops the server infos from vacated addresses. A recovery or a split brain of the original doesn't concern its clone. */
 export function withoutOriginals(greetings: readonly Greeting[], addresses: Addresses): Greeting[] {
   return greetings.filter(({ url }) => !vacatedUrls(addresses).includes(url));
 }
@@ -24,13 +24,13 @@ export function findOriginal(
   brokerCluster: string,
 ): string | undefined {
   const vacated = vacatedUrls(addresses);
-  return greetings.find((one) => one.brokerCluster === brokerCluster && vacated.includes(one.url))?.url;
+  return greetings.find((info) => info.brokerCluster === brokerCluster && vacated.includes(info.url))?.url;
 }
 
 /**
- * Returns the addresses that the broker of a possible clone may call.
+ * Returns the addresses that the broker of a possible clone may dial.
  *
- * @param listed Those of its peers. Whoever answers elsewhere may have joined the original after the clone was made.
+ * @param listed The listed addresses of its peers. A member at any other address may have joined the original after the clone was made.
  */
 export function safeUrls(
   listed: readonly string[],
@@ -40,6 +40,6 @@ export function safeUrls(
 ): string[] {
   if (findOriginal(greetings, addresses, brokerCluster) !== undefined) return [];
   return listed.filter((url) =>
-    greetings.some((one) => one.url === url && one.brokerCluster === brokerCluster),
+    greetings.some((info) => info.url === url && info.brokerCluster === brokerCluster),
   );
 }

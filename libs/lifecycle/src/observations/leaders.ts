@@ -21,16 +21,16 @@ export function isFromLeader({ sender, leader }: Notice): boolean {
 /**
  * Returns the notice of the leader that a request must go to.
  *
- * @param clusterIdentity The asker's own. `undefined`: it takes whatever cluster runs, if only one has a leader.
+ * @param clusterIdentity The requester's cluster. If `undefined`, it takes whatever cluster runs, if only one has a leader.
  */
 export function findLeader(
   notices: readonly Notice[],
   clusterIdentity: ClusterIdentity | undefined,
 ): { readonly kind: "leader"; readonly notice: Notice } | NoLeader {
-  const own = notices.filter((notice) => isOfCluster(notice, clusterIdentity));
-  const leaders = own.filter(isFromLeader).sort((a, b) => b.term - a.term);
+  const ownNotices = notices.filter((notice) => isOfCluster(notice, clusterIdentity));
+  const leaders = ownNotices.filter(isFromLeader).sort((a, b) => b.term - a.term);
   const [newest] = leaders;
-  if (newest === undefined) return { kind: "no-leader", heard: own.map(({ name }) => name).sort() };
+  if (newest === undefined) return { kind: "no-leader", heard: ownNotices.map(({ name }) => name).sort() };
   const other = leaders.find((leader) => !isOfCluster(leader, newest.lineage));
   return other === undefined
     ? { kind: "leader", notice: newest }

@@ -3,28 +3,28 @@ import type { Notice, OtherCluster, RunningFacts, RunningMember } from "../facts
 import type { Vacated } from "../record";
 import { isFromLeader, isOfCluster } from "./leaders";
 
-/** What the other members of this member's cluster say. Some of them may reach a cluster that this one doesn't. */
+/** What the other members of this member's cluster report. Some of them may reach a cluster that this member can't. */
 export interface Peers {
   readonly includeLeader: boolean;
-  /** None of them knows of a client's write since the recovery. */
+  /** Whether none of the peers knows of a client write since the recovery. */
   readonly areUnused: boolean;
-  /** The recovery that has fenced one of them. */
+  /** The recovery because of which one of the peers is fenced. */
   readonly fencedBy: RecoveryId | undefined;
-  /** The recoveries that they have outlived. */
+  /** The recoveries that the peers have outlived: their cluster has taken writes since. */
   readonly outlived: readonly RecoveryId[];
   readonly rivals: readonly OtherCluster[];
   readonly places: readonly Place[];
 }
 
-/** Where a member runs, and which moves it knows of. */
+/** The peer URLs that a member announces, and the vacated addresses that it knows of. */
 export interface Place {
   readonly sender: bigint;
   readonly peerUrls?: readonly string[] | undefined;
   readonly vacated?: readonly Vacated[] | undefined;
 }
 
-export function observePeers(facts: RunningFacts): Peers {
-  const notices = peerNotices(facts);
+export function observePeers(input: RunningFacts): Peers {
+  const notices = peerNotices(input);
   const fenced = notices.find(({ sideReport }) => sideReport?.state === "fenced")?.sideReport;
   return {
     includeLeader: notices.some(isFromLeader),
@@ -41,8 +41,8 @@ export function peerNotices({ heard: { notices = [] }, lineage, memberId }: Runn
 }
 
 /** Returns the peer URLs that the other members of this cluster advertise in their notices. */
-export function advertisedPeerUrls(facts: RunningFacts): string[] {
-  return peerNotices(facts).flatMap(({ peerUrls = [] }) => peerUrls);
+export function advertisedPeerUrls(input: RunningFacts): string[] {
+  return peerNotices(input).flatMap(({ peerUrls = [] }) => peerUrls);
 }
 
 /** Returns the peer URLs in the list of members. A member that has just joined has no list yet, and goes by its record. */

@@ -7,7 +7,7 @@ import { peerNotices } from "./peers";
 
 /** Another cluster of the same name that is no successor of this one. `where` is the peer URL or the name of one of its members. */
 export type Stranger =
-  /** A cluster that this one has replaced. If it `yields`, it will join this one or be fenced. Otherwise it has served on. */
+  /** A cluster that this one has replaced. If it `yields`, it will join this one or be fenced. Otherwise it has kept serving. */
   | { readonly kind: "predecessor"; readonly where: string; readonly yields: boolean }
   /** Neither cluster has replaced the other. That includes the members that `--force-new-cluster` or a restore has left behind. */
   | { readonly kind: "unrelated"; readonly where: string; readonly mayHaveLeader: boolean }
@@ -15,7 +15,7 @@ export type Stranger =
   | { readonly kind: "original"; readonly where: string }
   | { readonly kind: "clone" };
 
-/** Returns a cluster whose leader notices arrive here. */
+/** Returns another cluster whose leader notices arrive on this member's brokers. */
 export function strangerOnSameBrokers({
   heard: { notices = [] },
   lineage,
@@ -23,46 +23,50 @@ export function strangerOnSameBrokers({
   const others = notices.filter(
     (notice) => !isOfCluster(notice, lineage) && !supersedes(lineage, notice.lineage!),
   );
-  const led = others.find(({ leader }) => leader !== undefined);
-  const other = led ?? others[0];
-  return other && { kind: "unrelated", where: other.name, mayHaveLeader: led !== undefined };
+  const withLeader = others.find(({ leader }) => leader !== undefined);
+  const other = withLeader ?? others[0];
+  return other && { kind: "unrelated", where: other.name, mayHaveLeader: withLeader !== undefined };
 }
 
 /** Returns a cluster whose brokers aren't connected to this member's. */
-export function strangerOnOtherBrokers(facts: RunningFacts): Stranger | undefined {
-  const { flags, cluster, lineage, record, heard } = facts;
+export function strangerOnOtherBrokers(input: RunningFacts): Stranger | undefined {
+  const { flags, cluster, lineage, record, heard: responses } = input;
   const ownBrokers = flags.brokersOf(cluster, lineage.clusterId);
-  const isOther = (one: BrokerName): boolean => one.cluster === cluster && one.brokerCluster !== ownBrokers;
-  const greetings = greeted(heard.greetings);
+  const isOther = (brokers: BrokerName): boolean => brokers.cluster === cluster && brokers.brokerCluster !== ownBrokers;
+  const greetings = greeted(responses.greetings);
   const running = withoutOriginals(greetings, record.addresses).filter(isOther);
-  const caller = heard.callers?.find(isOther);
-  if (running[0] !== undefined) return identify(facts, running[0], running[0].url, running);
+  const caller = responses.callers?.find(isOther);
+  if (running[0] !== undefined) return classifyForeignCluster(input, running[0], running[0].url, running);
   if (caller !== undefined)
-    return identify(facts, caller, `the brokers named ${caller.brokerCluster}`, running);
+    return classifyForeignCluster(input, caller, `the brokers named ${caller.brokerCluster}`, running);
   const original = findOriginal(greetings, record.addresses, ownBrokers);
   if (original !== undefined) return { kind: "original", where: original };
-  return facts.isCalledByClone === true ? { kind: "clone" } : undefined;
+  return input.isCalledByClone === true ? { kind: "clone" } : undefined;
 }
 
-/** @param running The members of other clusters that answer at known addresses. */
-function identify(
-  facts: RunningFacts,
+/**
+ * Works out how the cluster with these brokers is related to this member's.
+ *
+ * @param running The members of other clusters that respond at known addresses.
+ */
+function classifyForeignCluster(
+  input: RunningFacts,
   name: BrokerName,
   where: string,
   running: readonly Greeting[],
 ): Stranger {
-  const { flags, cluster, lineage, record } = facts;
+  const { flags, cluster, lineage, record } = input;
   const isThatCluster = (clusterId: bigint): boolean =>
     flags.brokersOf(cluster, clusterId) === name.brokerCluster;
   // A predecessor reports only to the members that it knows. One that has joined later learns of it from a peer's response.
-  const isAnswered = peerNotices(facts).some(
+  const hasPeerResponded = peerNotices(input).some(
     ({ sideReport }) => sideReport?.state === "used" && isThatCluster(sideReport.about),
   );
-  if (isAnswered) return { kind: "predecessor", where, yields: true };
+  if (hasPeerResponded) return { kind: "predecessor", where, yields: true };
   const ancestor = lineage.ancestors.find(({ clusterId }) => isThatCluster(clusterId));
   if (ancestor !== undefined) return { kind: "predecessor", where, yields: continuesLog(ancestor) };
 
-  // A greeting doesn't say whether its cluster has a leader, so the rest is a guess. Members that were left behind have one only if they
+  // A server info doesn't say whether its cluster has a leader, so the rest is a guess. Members that were left behind have one only if they
   // are a majority. Any other forced or recovered cluster begins with one.
   const names = new Set(running.map((greeting) => greeting.name));
   const { forcedFrom } = record.addresses;

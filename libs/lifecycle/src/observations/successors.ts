@@ -18,7 +18,7 @@ import type { Greeting } from "../facts";
 import type { MemberRecord, OtherSide } from "../record";
 import { clusterIdIn } from "./greetings";
 
-/** A member of another cluster. */
+/** A member of another cluster that this member has detected. */
 export interface Sighting {
   readonly lineage: Lineage;
   /** Its peer URL, or on shared brokers its name. */
@@ -30,21 +30,21 @@ export interface Sighting {
 /** A member of a cluster that the operator has put in the place of this one. */
 export interface Successor extends Sighting {
   readonly order: OtherSide;
-  /** The operator has given up this cluster's writes up to this time. `undefined`: an early build has noted no time. */
+  /** The operator has given up this cluster's writes up to this time. `undefined` if an early build recorded no time. */
   readonly confirmedUntil: number | undefined;
   /** The last entry of this cluster's log that the successor has, if that is known. */
   readonly fork: Fork | undefined;
-  /** The successor's log goes on from this cluster's, so a member can follow it with its data. */
+  /** Whether the successor's log continues this cluster's log, so that a member can follow it with its data. */
   readonly continuesLog: boolean;
   readonly isFailover: boolean;
   /**
    * The data that the successor began with.
    * - "predecessor-log": this cluster's log up to `fork`.
    * - "common-ancestor": no more than this cluster began with, which was recovered from the same ancestor.
-   * - "unknown": anything else, such as a later cluster. A successor that has noted no revision is always that, because it can't go back.
+   * - "unknown": anything else, such as a later cluster. A successor that has recorded no revision is always that, because it can't go back.
    */
   readonly beganWith: "predecessor-log" | "common-ancestor" | "unknown";
-  /** The recovery may have meant another cluster with the same id: it knew this one only by its id, or by a backup. */
+  /** Whether the recovery may have meant another cluster with the same id, because it knew this one only by its id, or from a backup. */
   readonly mayMeanOther: boolean;
 }
 
@@ -56,15 +56,12 @@ export function sightingsAt(greetings: readonly Greeting[]): Sighting[] {
   }));
 }
 
-/**
- * Returns those whose cluster replaces `own`. The newest cluster comes first, and there the member that knows the latest order. Clusters
- * that `own` has outlived come last, or they would hide an order that it has yet to answer.
- */
-export function successorsAmong(sightings: readonly Sighting[], own: Lineage): Successor[] {
-  const successors = sightings
-    .flatMap((one) => {
-      const replaced = replacementOf(one.lineage, own);
-      return replaced === undefined ? [] : [describe(one, replaced, own)];
+/** Returns the members whose cluster replaces `own`. The newest cluster comes first, and within it the member that knows the latest recovery intent. Clusters that `own` has outlived come last, or they would hide an intent to which it has yet to react. */
+export function successorsAmong(members: readonly Sighting[], own: Lineage): Successor[] {
+  const successors = members
+    .flatMap((member) => {
+      const replaced = replacementOf(member.lineage, own);
+      return replaced === undefined ? [] : [toSuccessor(member, replaced, own)];
     })
     .sort(
       (a, b) =>
@@ -77,35 +74,39 @@ export function successorsAmong(sightings: readonly Sighting[], own: Lineage): S
   );
 }
 
-/** Whether a cluster must react to this successor. One that was restored on purpose doesn't, if the recovery may have meant another. */
-export function isBinding({ mayMeanOther }: Successor, { etcdRestore }: MemberRecord, own: Lineage): boolean {
-  return !mayMeanOther || etcdRestore.revivedClusterId !== own.clusterId;
+/** Whether a cluster must react to this successor. A cluster that was restored on purpose need not, if the recovery may have meant another cluster. */
+export function isBinding({ mayMeanOther: mayTargetOtherCluster }: Successor, { etcdRestore }: MemberRecord, own: Lineage): boolean {
+  return !mayTargetOtherCluster || etcdRestore.revivedClusterId !== own.clusterId;
 }
 
-/** @param replaced What the successor's lineage says about `own`. */
-function describe(sighting: Sighting, replaced: Ancestor, own: Lineage): Successor {
-  const { lineage } = sighting;
+/**
+ * Describes a member of a successor.
+ *
+ * @param replaced What the successor's lineage says about `own`.
+ */
+function toSuccessor(member: Sighting, replaced: Ancestor, own: Lineage): Successor {
+  const { lineage } = member;
   return {
-    ...sighting,
+    ...member,
     order: { ...recoveryIdOf(lineage), nextRevision: lineage.ancestors[0]?.nextRevision },
     confirmedUntil: replaced.replacedAt,
     fork: replaced.fork,
     // A later recovery may have restored a copy, and so have begun a new log.
     continuesLog: isSourceOf(lineage, replaced) && continuesLog(replaced),
     isFailover: replaced.isFailover === true,
-    beganWith: firstDataOf(lineage, replaced, own),
+    beganWith: classifyInitialData(lineage, replaced, own),
     mayMeanOther: replaced.mark === ANY_MARK || !continuesLog(replaced),
   };
 }
 
-function firstDataOf(successor: Lineage, replaced: Ancestor, own: Lineage): Successor["beganWith"] {
+function classifyInitialData(successor: Lineage, replaced: Ancestor, own: Lineage): Successor["beganWith"] {
   const [source] = successor.ancestors;
   if (source?.nextRevision === undefined || source.fork === undefined) return "unknown";
   if (isSourceOf(successor, replaced)) return "predecessor-log";
   const [ownSource] = own.ancestors;
-  const hasAsMuch =
+  const coversSuccessorSource =
     ownSource?.fork !== undefined &&
     isSameCluster(ownSource, source) &&
     compareLogEnds(ownSource.fork, source.fork) >= 0;
-  return hasAsMuch ? "common-ancestor" : "unknown";
+  return coversSuccessorSource ? "common-ancestor" : "unknown";
 }

@@ -1,45 +1,46 @@
 import { ancestorIn, isSameCluster } from "@quorate/lineage";
 import type { FounderAnswer, FoundCopy, RunningFacts } from "../facts";
 
-/** The other voters of a member without a leader, by what they have answered. */
+/** The other voters of a leaderless member, grouped by their responses. */
 export interface Voters {
-  /** They have data of this cluster. */
+  /** The voters that have data of this cluster. */
   readonly copies: readonly FoundCopy[];
-  /** They belong to a cluster of the same name that began without this member's data. */
+  /** The voters that belong to a cluster of the same name that began without this member's data. */
   readonly inOtherCluster: readonly FoundCopy[];
-  /** They have lost their disks, and wait. */
+  /** The voters that have lost their disks, and wait. */
   readonly empty: readonly string[];
   readonly silent: readonly string[];
 }
 
-export function observeVoters(facts: RunningFacts): Voters {
-  const { founders = [] } = facts.heard;
-  const begun = founders.flatMap(({ id, name, answer }) =>
+export function observeVoters(input: RunningFacts): Voters {
+  const { founders = [] } = input.heard;
+  const started = founders.flatMap(({ id, name, answer }) =>
     answer?.kind === "begun"
-      ? [{ name, copy: answer.copy, isOther: isOfOtherCluster(id, answer, facts) }]
+      ? [{ name, copy: answer.copy, isOther: isOfOtherCluster(id, answer, input) }]
       : [],
   );
-  const named = (kind: "empty" | undefined): string[] =>
+  const namesWithResponse = (kind: "empty" | undefined): string[] =>
     founders.flatMap(({ name, answer }) => (answer?.kind === kind ? [name] : [])).sort();
   return {
-    copies: begun.filter(({ isOther }) => !isOther),
-    inOtherCluster: begun.filter(({ isOther }) => isOther),
-    empty: named("empty"),
-    silent: named(undefined),
+    copies: started.filter(({ isOther }) => !isOther),
+    inOtherCluster: started.filter(({ isOther }) => isOther),
+    empty: namesWithResponse("empty"),
+    silent: namesWithResponse(undefined),
   };
 }
 
 function isOfOtherCluster(
   id: bigint,
-  { copy, agreement: theirs }: Extract<FounderAnswer, { kind: "begun" }>,
+  { copy, agreement: peerAgreement }: Extract<FounderAnswer, { kind: "begun" }>,
   { lineage, record: { agreement } }: RunningFacts,
 ): boolean {
   // An initial member that still restores the initial backup knows only the agreement, whose id is not that of the restored cluster.
-  const clusterIdentity = copy ?? (theirs?.clusterId === agreement?.clusterId ? undefined : theirs);
-  // A state from before a recovery still lists the former voters, and it is they who must give way.
+  const clusterIdentity = copy ?? (peerAgreement?.clusterId === agreement?.clusterId ? undefined : peerAgreement);
+  // A state from before a recovery still lists the former voters, and it is they who must yield.
   if (clusterIdentity !== undefined && ancestorIn(lineage, clusterIdentity) !== undefined) return false;
   if (clusterIdentity !== undefined && !isSameCluster(clusterIdentity, lineage)) return true;
-  // Without marks, only the agreed directories tell two clusters apart.
-  const [then, now] = [agreement, theirs].map((founding) => founding?.directories.get(id));
-  return then !== undefined && now !== undefined && then !== now;
+  // Without lineage marks, only the agreed directory ids tell two clusters apart.
+  const ownDirectoryId = agreement?.directories.get(id);
+  const peerDirectoryId = peerAgreement?.directories.get(id);
+  return ownDirectoryId !== undefined && peerDirectoryId !== undefined && ownDirectoryId !== peerDirectoryId;
 }

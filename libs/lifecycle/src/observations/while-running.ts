@@ -6,11 +6,11 @@ import { strangerOnOtherBrokers, strangerOnSameBrokers, type Stranger } from "./
 import { isBinding, sightingsAt, successorsAmong, type Sighting, type Successor } from "./successors";
 import { observeVoters, type Voters } from "./voters";
 
-/** What a running member sees in one review. It is the same for own and for shared brokers. */
+/** What a running member observes in one review. It has the same form for embedded and for shared brokers. */
 export interface Observations {
   readonly peers: Peers;
   readonly voters: Voters;
-  /** The members of clusters that have replaced this one, the one that counts first. */
+  /** The members of clusters that have replaced this one. The one that decides comes first. */
   readonly successors: readonly Successor[];
   /** A successor that this cluster need not react to, because it was restored on purpose. */
   readonly ignoredSuccessor: Successor | undefined;
@@ -18,69 +18,67 @@ export interface Observations {
   readonly reports: readonly HeardReport[];
   readonly onSameBrokers: Stranger | undefined;
   readonly onOtherBrokers: Stranger | undefined;
-  /**
-   * An unrelated cluster that a peer meets. The other side of a split brain doesn't count, although a peer that hasn't got its report yet
-   * takes it for unrelated.
-   */
+  /** An unrelated cluster that a peer has detected. The other side of a split brain doesn't count, although a peer that hasn't received its report yet takes it for unrelated. */
   readonly thirdCluster: OtherCluster | undefined;
   /** The addresses at which this member's own broker answers. */
   readonly selfUrls: readonly string[];
-  /** Set while these data may be a clone: the only addresses that the broker may call. */
+  /** The only addresses that the broker may dial. Set only while these data may be a clone. */
   readonly safeUrls: readonly string[] | undefined;
 }
 
+/** A report that another cluster has sent about this one, with what is known about its sender. */
 export interface HeardReport extends SideReport {
   /** The peer URLs at which the sender's cluster answers. */
   readonly urls: readonly string[];
   /** A peer URL or the name of one of its members, if any is known. */
   readonly where: string | undefined;
-  /** Whether a member that leaves this cluster would find that one. */
+  /** Whether a member that leaves this cluster would find the sender's cluster. */
   readonly canBeJoined: boolean;
-  /** Whether it gets all leader notices of this cluster, as on shared brokers. */
+  /** Whether the sender's cluster receives all leader notices of this cluster, as on shared brokers. */
   readonly readsNotices: boolean;
 }
 
-export function observe(facts: RunningFacts): Observations {
-  const { flags, cluster, record, lineage, heard } = facts;
-  const greetings = greeted(heard.greetings);
-  const peers = observePeers(facts);
-  const successors = successorsAmong(sightings(facts), lineage);
-  const reports = reportsAbout(facts);
+export function observe(input: RunningFacts): Observations {
+  const { flags, cluster, record, lineage, heard: responses } = input;
+  const greetings = greeted(responses.greetings);
+  const peers = observePeers(input);
+  const successors = successorsAmong(visibleMembers(input), lineage);
+  const reports = collectSideReports(input);
   const isReporter = ({ url }: OtherCluster): boolean => reports.some(({ urls }) => urls.includes(url));
   return {
     peers,
-    voters: observeVoters(facts),
-    successors: successors.filter((one) => isBinding(one, record, lineage)),
-    ignoredSuccessor: successors.find((one) => !isBinding(one, record, lineage)),
+    voters: observeVoters(input),
+    successors: successors.filter((successor) => isBinding(successor, record, lineage)),
+    ignoredSuccessor: successors.find((successor) => !isBinding(successor, record, lineage)),
     reports,
-    onSameBrokers: strangerOnSameBrokers(facts),
-    onOtherBrokers: strangerOnOtherBrokers(facts),
+    onSameBrokers: strangerOnSameBrokers(input),
+    onOtherBrokers: strangerOnOtherBrokers(input),
     thirdCluster: peers.rivals.find((rival) => rival.isUnrelated === true && !isReporter(rival)),
     selfUrls: greetings.flatMap(({ url, isSelf }) => (isSelf === true ? url : [])),
     safeUrls: mayBeClone(record.addresses)
-      ? safeUrls(listedUrls(facts), greetings, record.addresses, flags.brokersOf(cluster, lineage.clusterId))
+      ? safeUrls(listedUrls(input), greetings, record.addresses, flags.brokersOf(cluster, lineage.clusterId))
       : undefined,
   };
 }
 
-/** Whether a member of the cluster that this one has replaced runs, and may have served on. */
-export function hearsPredecessor({ flags, cluster, lineage, heard }: RunningFacts): boolean {
+/** Whether a member of the cluster that this one has replaced is running, and may have kept serving. */
+export function hearsPredecessor({ flags, cluster, lineage, heard: responses }: RunningFacts): boolean {
   const [source] = lineage.ancestors;
   if (source === undefined) return false;
-  const { greetings, notices = [] } = heard;
+  const { greetings, notices = [] } = responses;
   return flags.hasOwnBroker
-    ? greeted(greetings).some((one) => one.brokerCluster === flags.brokersOf(cluster, source.clusterId))
-    : notices.some((one) => one.leader !== undefined && one.lineage?.clusterId === source.clusterId);
+    ? greeted(greetings).some((info) => info.brokerCluster === flags.brokersOf(cluster, source.clusterId))
+    : notices.some((notice) => notice.leader !== undefined && notice.lineage?.clusterId === source.clusterId);
 }
 
-function sightings({ flags, record, heard: { greetings, notices = [] } }: RunningFacts): Sighting[] {
+function visibleMembers({ flags, record, heard: { greetings, notices = [] } }: RunningFacts): Sighting[] {
   return flags.hasOwnBroker
     ? sightingsAt(withoutOriginals(greeted(greetings), record.addresses))
     : notices.flatMap(({ name, lineage }) => (lineage ? { lineage, where: name } : []));
 }
 
-function reportsAbout({ flags, cluster, lineage, heard }: RunningFacts): HeardReport[] {
-  const { sideReports = [], notices = [], greetings } = heard;
+function collectSideReports({ flags, cluster, lineage, heard: responses }: RunningFacts): HeardReport[] {
+  const { sideReports = [], notices = [], greetings } = responses;
   return [...sideReports, ...notices.flatMap(({ sideReport }) => sideReport ?? [])]
     .filter(({ about }) => about === lineage.clusterId)
     .map((report) => {

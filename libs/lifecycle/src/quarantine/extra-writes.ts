@@ -10,24 +10,24 @@ export function extraWritesIn(data: Answers["ownData"], fromRevision?: number): 
 }
 
 /**
- * Compares retired data with the cluster that would admit their member, and notes the writes that this cluster may lack. With three
+ * Compares retired data with the cluster that would admit their member, and records the writes that this cluster may lack. With three
  * clusters, the member may have been retired for one of them and be admitted by another.
  */
-export function noteExtraWrites({ folder: { record }, heard }: Facts, retirement: Retired): Step | undefined {
-  const leader = findLeader(heard.notices ?? [], undefined);
-  const admitting = leader.kind === "leader" ? leader.notice.lineage : undefined;
+export function noteExtraWrites({ folder: { record }, heard: responses }: Facts, retirement: Retired): Step | undefined {
+  const leader = findLeader(responses.notices ?? [], undefined);
+  const admittingLineage = leader.kind === "leader" ? leader.notice.lineage : undefined;
   const own = lineageOf(record, retirement.clusterId);
-  if (retirement.extraWrites !== undefined || admitting === undefined || isSameCluster(admitting, own))
+  if (retirement.extraWrites !== undefined || admittingLineage === undefined || isSameCluster(admittingLineage, own))
     return undefined;
-  const isContained = (copy: Copy): boolean => compareWithCluster(copy, admitting) === "behind";
+  const isContained = (copy: Copy): boolean => compareWithCluster(copy, admittingLineage) === "behind";
   if (sourcesIfCancelled(record, own).some(isContained)) return undefined;
-  const { ownData } = heard;
+  const { ownData } = responses;
   if (ownData === undefined) return ask({ about: "ownData", fromIndex: undefined });
   if (ownData !== "unreadable" && isContained({ lineage: own, ...ownData })) return undefined;
   return write({ ...record, retirement: { ...retirement, extraWrites: extraWritesIn(ownData) } });
 }
 
-/** A cancelled recovery has taken no write, so it has only what it began with. */
+/** Returns the copies from which a cancelled recovery began. Its cluster has taken no write, so it has only what they had. */
 function sourcesIfCancelled({ cancellation }: MemberRecord, own: Lineage): Copy[] {
   if (cancellation.state !== "cancelled" || cancellation.recovery.clusterId !== own.clusterId) return [];
   return own.ancestors

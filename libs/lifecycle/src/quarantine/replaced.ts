@@ -10,17 +10,21 @@ import { noteExtraWrites } from "./extra-writes";
  * Decides for data whose cluster a recovery has replaced. They stay in place until the other cluster would admit their member, because that
  * cluster may be lost too. After the quarantine, the empty member joins under a new id. It needs no `--auto-heal`: the operator has decided.
  */
-export function quarantineReplacedData(facts: Facts, retirement: Retired): Step {
-  const search = findClusterToRejoin(facts);
-  if (search !== undefined) return search;
-  const outcome = askLeader(facts, "dryRun", {
-    id: facts.drawn.memberId,
-    requestedRole: requestedRoleOf(facts),
+export function quarantineReplacedData(input: Facts, retirement: Retired): Step {
+  const searchStep = findClusterToRejoin(input);
+  if (searchStep !== undefined) return searchStep;
+  const outcome = askLeader(input, "dryRun", {
+    id: input.drawn.memberId,
+    requestedRole: requestedRoleOf(input),
   });
   if (outcome.kind === "pending") return outcome.step;
   if (outcome.kind === "refused") return refuse({ kind: "rejoin-refused", verdict: outcome.verdict });
-  const isCancelled = facts.folder.record.cancellation.state === "cancelled";
-  const after = isCancelled ? "cancellation" : isClusterFailedOver(facts) ? "failover" : "recovery";
-  const note = { kind: "member-quarantined", after, extraWrites: retirement.extraWrites } as const;
-  return noteExtraWrites(facts, retirement) ?? { kind: "quarantine", part: "member", note };
+  const after = quarantineCause(input);
+  const warning = { kind: "member-quarantined", after, extraWrites: retirement.extraWrites } as const;
+  return noteExtraWrites(input, retirement) ?? { kind: "quarantine", part: "member", note: warning };
+}
+
+function quarantineCause(input: Facts): "cancellation" | "failover" | "recovery" {
+  if (input.folder.record.cancellation.state === "cancelled") return "cancellation";
+  return isClusterFailedOver(input) ? "failover" : "recovery";
 }

@@ -1,4 +1,4 @@
-// The changes of a record that more than one place makes: the decisions, the hosts and the simulation.
+// The changes of a record that several callers share: the decisions, the hosts and the simulation.
 import { ANCESTORS_MAX, type Lineage, type RecoveryId } from "@quorate/lineage";
 import type { Addresses } from "./addresses";
 import type { Identity } from "./identity";
@@ -8,7 +8,7 @@ import type { InPlaceOrder } from "./recovery";
 import type { RetirementCause } from "./retirement";
 import type { OtherSide } from "./split-brain";
 
-/** A change that a running member decides on. It is a value, because other parts of the member write the record at the same time. */
+/** A change of the record that a running member decides on. It describes the change instead of holding a new record, because other parts of the member write the record at the same time. */
 export type RecordChange =
   | { readonly kind: "outlive"; readonly own: Lineage; readonly recovery: RecoveryId }
   | { readonly kind: "fence"; readonly own: Lineage; readonly otherSide: OtherSide }
@@ -58,17 +58,17 @@ export function applyChange(record: MemberRecord, change: RecordChange): MemberR
   }
 }
 
-/** Replaces the given lists, and keeps the others. */
+/** Returns the record with the given address lists replaced, and the other lists unchanged. */
 export function withAddresses(record: MemberRecord, addresses: Addresses): MemberRecord {
   return { ...record, addresses: { ...record.addresses, ...addresses } };
 }
 
-/** The member has created its Raft log, and may vote from now on. */
+/** Returns the record of a member that has created its Raft log, and may vote from now on. */
 export function markActive(record: MemberRecord): MemberRecord {
   return { ...record, membership: { state: "active", admittedId: admittedIdOf(record.membership) } };
 }
 
-/** The member runs in its cluster, so it is no longer on its way to one. */
+/** Returns the record of a member that runs in its cluster, without the state that it needed to get there. */
 export function markRunning(
   record: MemberRecord,
   identity: Identity,
@@ -86,9 +86,9 @@ export function markRetired(record: MemberRecord, cause: RetirementCause, cluste
   return { ...record, retirement: { ...cause, clusterId } };
 }
 
-/** Stores an order, which the next step carries out. If it is dropped, the member goes on as it was. */
-export function markOrdered(record: MemberRecord, order: InPlaceOrder): MemberRecord {
+/** Returns the record with a recovery intent, which the next step carries out. If the intent is dropped, the member goes on as before. */
+export function markOrdered(record: MemberRecord, intent: InPlaceOrder): MemberRecord {
   const { recovery } = record;
   const next = recovery.state === "applying" ? recovery.next : recovery.state;
-  return { ...record, recovery: { state: "applying", order, next } };
+  return { ...record, recovery: { state: "applying", order: intent, next } };
 }

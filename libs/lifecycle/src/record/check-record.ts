@@ -15,13 +15,13 @@ export const STATE_MACHINES = {
   splitBrain: SPLIT_BRAIN,
 } as const;
 
-type Name = keyof typeof STATE_MACHINES;
-export type States = { readonly [Machine in Name]: MemberRecord[Machine]["state"] };
+type MachineName = keyof typeof STATE_MACHINES;
+export type States = { readonly [Machine in MachineName]: MemberRecord[Machine]["state"] };
 
 type Invariant = readonly [rule: string, holds: (record: MemberRecord) => boolean];
 
-/** What holds when a machine enters a state. It may not hold for ever, because an operator may change the files. */
-const ON_ENTRY: { readonly [Machine in Name]: Partial<Record<States[Machine], Invariant>> } = {
+/** The invariants that must hold when a state machine enters a state. They may not hold for ever, because an operator may change the files. */
+const ENTRY_INVARIANTS: { readonly [Machine in MachineName]: Partial<Record<States[Machine], Invariant>> } = {
   membership: {
     admitted: [
       "an admitted directory has an id, and the identity that it was admitted under",
@@ -48,7 +48,7 @@ const ON_ENTRY: { readonly [Machine in Name]: Partial<Record<States[Machine], In
       "a fenced cluster doesn't rank above the side that serves",
       ({ splitBrain: side, lineage }) =>
         side.state === "fenced" &&
-        !lineage?.outlived?.some((one) => one.clusterId === side.otherSide.clusterId),
+        !lineage?.outlived?.some((recovery) => recovery.clusterId === side.otherSide.clusterId),
     ],
   },
 };
@@ -64,16 +64,22 @@ export function statesOf(record: MemberRecord, clusterId: bigint | undefined): S
   };
 }
 
-/** Checks a new record against the tables and the invariants. @throws {InvariantError} */
+/**
+ * Checks a new record against the transition tables and the entry invariants.
+ *
+ * @throws {InvariantError}
+ */
 export function checkTransitions(before: States, after: States, record: MemberRecord): void {
-  for (const machine of Object.keys(STATE_MACHINES) as Name[]) {
+  for (const machine of Object.keys(STATE_MACHINES) as MachineName[]) {
     const from = before[machine];
     const to = after[machine];
     if (from === to) continue;
     const transitions: StateMachine<{ state: string }> = STATE_MACHINES[machine];
     const isListed = transitions.some(([sources, target]) => target === to && sources.includes(from));
     invariant(isListed, "a record changes only as its tables allow", { machine, from, to });
-    const entered = (ON_ENTRY[machine] as Partial<Record<string, Invariant>>)[to];
-    if (entered !== undefined) invariant(entered[1](record), entered[0]);
+    const entryInvariant = (ENTRY_INVARIANTS[machine] as Partial<Record<string, Invariant>>)[to];
+    if (entryInvariant === undefined) continue;
+    const [rule, holds] = entryInvariant;
+    invariant(holds(record), rule);
   }
 }

@@ -1,11 +1,11 @@
-/** Who a member is. */
+/** The name and ids of a member and its cluster, and what it remembers of its last start. */
 export interface Identity {
   readonly name: string;
   readonly memberId: bigint;
   readonly clusterId: bigint;
   /** The name of the cluster. */
   readonly cluster: string;
-  /** Decides how the first start creates the data. A *initial member* is a member in the first `--initial-cluster`. */
+  /** Decides how the first start creates the data. "founder" stands for an initial member: one that was in the first `--initial-cluster`. */
   readonly origin: "founder" | "joined";
   /** Whether a member has run in this directory. From then on, missing data are lost data. */
   readonly hasRun: boolean;
@@ -18,11 +18,11 @@ export interface Identity {
   readonly forced?: { readonly clusterId: bigint; readonly token?: string | undefined } | undefined;
 }
 
-/** What the initial members have agreed on before the cluster began. */
+/** The cluster id and the data directories on which the initial members agreed before the bootstrap. */
 export interface Agreement {
   readonly clusterId: bigint;
   /** The id of each initial member's data directory, by member id. An initial member with another directory has lost its disk since then. */
   readonly directories: ReadonlyMap<bigint, string>;
-  /** An initial member had `--initial-backup`, so none may begin without data. */
+  /** Set if an initial member had `--initial-backup`. Then none may begin without data. */
   readonly hasInitialBackup?: boolean | undefined;
 }

@@ -2,7 +2,7 @@
  * What a data directory says about its member.
  *
  * The record has five state machines, each in a file of its own. They are independent: a member that follows one recovery may at the same
- * time be retired by the next, or be a side of a split brain. The rest of the record are facts without states.
+ * time be retired by the next, or be a side of a split brain. The rest of the record is plain data without states.
  *
  * The record is stored as it is, so its field names are a format: see `RECORD` in libs/member-folder.
  */
@@ -17,23 +17,23 @@ import type { Side, SplitBrain } from "./split-brain";
 
 export interface MemberRecord {
   readonly membership: Membership;
-  /** Read it with {@link retirementIn}. */
+  /** Whether the data may still vote. Read it with {@link retirementIn}, which checks the cluster id. */
   readonly retirement: Retirement;
   readonly recovery: Recovery;
   readonly cancellation: Cancellation;
-  /** Read it with {@link splitBrainIn}. */
+  /** Whether the member is in a split brain. Read it with {@link splitBrainIn}, which checks the cluster id. */
   readonly splitBrain: SplitBrain;
 
-  /** A random id, drawn at the first start. It may be missing, as in the directory of a restore. */
+  /** A random id of this data directory, generated at the first start. It may be missing, as after a restore. */
   readonly directoryId?: string | undefined;
-  /** `undefined`: the initial members or the cluster have not said yet who this member is. */
+  /** The member's name and ids. `undefined` until the bootstrap or the cluster has assigned them. */
   readonly identity?: Identity | undefined;
-  /** Read it with {@link lineageOf}. */
+  /** The identity and ancestry of the member's cluster. Read it with {@link lineageOf}, which checks the cluster id. */
   readonly lineage?: Lineage | undefined;
-  /** Only for an initial member. */
+  /** The bootstrap agreement. Only an initial member has one. */
   readonly agreement?: Agreement | undefined;
   readonly addresses: Addresses;
-  /** A successor that the running member has met on shared brokers. Its next start could not find that one by an address. */
+  /** A successor that the running member has detected on shared brokers. It is stored because the next start could not find it by an address. */
   readonly notedSuccessor?: Lineage | undefined;
   /** The cluster ids of failovers that were proposed to this member, and may have begun. The next failover replaces them too. */
   readonly proposedFailovers?: readonly bigint[] | undefined;
@@ -42,11 +42,11 @@ export interface MemberRecord {
 
 /** What a member knows about a restore with etcd's tools into its directory. */
 export interface EtcdRestore {
-  /** Set if the restore has brought back a cluster id that a recovery had replaced. These data are here on purpose, and don't give way. */
+  /** Set if the restore has brought back a cluster id that a recovery had replaced. These data are here on purpose, and don't yield to that recovery. */
   readonly revivedClusterId?: bigint | undefined;
-  /** The last start has marked the restored database, if the directory had one. So a database without the mark has come since. */
+  /** Set if the last start put a marker on the restored database, if the directory had one. A database without the marker then arrived later. */
   readonly isMarked?: boolean | undefined;
-  /** When that database was written, in milliseconds. A backup from before the mark has the same time, and is no new restore. */
+  /** When that database was written, in milliseconds. A backup from before the marker has the same time, and is no new restore. */
   readonly writtenAt?: number | undefined;
 }
 
@@ -63,10 +63,10 @@ export const NO_RECORD: MemberRecord = {
   etcdRestore: {},
 };
 
-/** The record of a directory that a restore has filled, without its facts. */
+/** The record of a directory that a restore has filled, before its identity and lineage are added. */
 export const ACTIVE_RECORD: MemberRecord = { ...NO_RECORD, membership: { state: "active" } };
 
-// Data can change their cluster while the record stays. So these three ignore what the record says about any other cluster.
+// Data can move to another cluster while the record stays. So the next three functions ignore what the record says about any other cluster.
 
 export function lineageOf({ lineage }: MemberRecord, clusterId: bigint): Lineage {
   return lineage?.clusterId === clusterId ? lineage : { clusterId, ancestors: [] };

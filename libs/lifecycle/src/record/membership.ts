@@ -1,17 +1,17 @@
 import type { StateMachine } from "./state-machine";
 
-/** Whether this data directory has a place in a cluster. */
+/** How far this data directory has come in becoming a member of a cluster. */
 export type Membership =
-  /** No member has voted with it, so nobody relies on it. */
+  /** No member has voted with this directory, so nobody relies on it. */
   | { readonly state: "blank" }
-  /** It asks the leader for admission under a new id. The id is stored first, so that a restart asks for the same one. */
+  /** The member asks the leader for admission under a new id. The id is stored first, so that a restart asks for the same one. */
   | { readonly state: "joining"; readonly memberId: bigint }
-  /** The leader has added that id as a learner. */
+  /** The leader has added `memberId` as a learner. */
   | { readonly state: "admitted"; readonly memberId: bigint }
-  /** It has a Raft log, and may have voted. `admittedId` is the id that an admission gave it, which overrides `--member-id`. */
+  /** The member has a Raft log, and may have voted. `admittedId` is the id that an admission gave it, which overrides `--member-id`. */
   | { readonly state: "active"; readonly admittedId?: bigint | undefined };
 
-/** "active" has no way out: a member never forgets that it may have voted. Only a quarantine moves the record away, with the data. */
+/** The transitions of {@link Membership}. "active" is final: a member never forgets that it may have voted. Only a quarantine moves the record away, with the data. */
 export const MEMBERSHIP: StateMachine<Membership> = [
   [["blank"], "active", "it bootstraps, or a person has added it"],
   [["blank"], "joining", "it needs a new id"],

@@ -1,7 +1,7 @@
 import type { StateMachine } from "./state-machine";
 
 /**
- * Whether the data may still vote. *Retired* data are whole, but must never vote in their cluster again. They stay in place until a leader
+ * Whether the data may still vote. *Retired* data are intact, but must never vote in their cluster again. They stay in place until a leader
  * would admit their member under a new id, and are quarantined then.
  */
 export type Retirement = { readonly state: "none" } | Retired;
@@ -14,18 +14,19 @@ export type Retired = RetirementCause & {
 };
 
 export type RetirementCause =
-  /** The disk has gone back in time, so it has forgotten votes and entries. */
+  /** The disk was rolled back to an earlier state, so the member has forgotten votes and entries. */
   | { readonly state: "rolled-back" }
-  /** `fromIndex` is the first entry that the leader lacks, if it is known. */
+  /** The data have committed entries that the leader lacks. `fromIndex` is the first of them, if it is known. */
   | { readonly state: "diverged"; readonly fromIndex?: number | undefined }
   | { readonly state: "removed" }
   /** The member must go to another cluster: the successor of its own, or the predecessor of a cancelled recovery. */
   | { readonly state: "replaced" };
 
+/** The revisions that retired data have, and that their cluster may lack. */
 export interface ExtraWrites {
   /** The first revision that the cluster may lack. `undefined`: it is unknown. */
   readonly fromRevision?: number | undefined;
-  /** `undefined`: the data could not be read. */
+  /** The last revision of the data. `undefined` if they could not be read. */
   readonly toRevision?: number | undefined;
 }
 

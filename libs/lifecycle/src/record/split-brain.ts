@@ -12,7 +12,7 @@ export interface Side {
   readonly otherSide: OtherSide;
 }
 
-/** `quorate recover --keep` must go on above `nextRevision`, because clients of the other side have seen it. */
+/** The other cluster of a split brain. `quorate recover --keep` must continue above its `nextRevision`, because its clients have seen that revision. */
 export type OtherSide = RecoveryId & Pick<Ancestor, "nextRevision">;
 
 export const SPLIT_BRAIN: StateMachine<SplitBrain> = [

@@ -4,20 +4,24 @@ import type { RecoveryFacts, RecoveryOptions } from "./facts";
 import type { Choice, RecoveryDirectory, SplitBrainSide } from "./plans";
 import { ask, refuse, type RecoveryStep } from "./steps";
 
-/** Returns the copy that becomes the cluster, or the step that comes first. @param side Set if this side of a split brain is fenced. */
-export function chooseCopy(facts: RecoveryFacts, side: SplitBrainSide | undefined): Choice | RecoveryStep {
-  const survey = surveyOfLostQuorum(facts, side !== undefined);
+/**
+ * Returns the copy that becomes the cluster, or the step that must come first.
+ *
+ * @param side Set if this side of a split brain is fenced.
+ */
+export function chooseCopy(input: RecoveryFacts, side: SplitBrainSide | undefined): Choice | RecoveryStep {
+  const survey = confirmQuorumLoss(input, side !== undefined);
   if ("kind" in survey) return survey;
-  const chosen = pickCopy(survey, facts.options, side !== undefined);
-  const choice = "kind" in chosen ? chosen : placeCopy(facts, survey, chosen, side);
+  const chosen = pickCopy(survey, input.options, side !== undefined);
+  const choice = "kind" in chosen ? chosen : assignDirectory(input, survey, chosen, side);
   return "kind" in choice ? { ...choice, survey } : choice;
 }
 
 /** Returns the survey once it shows that the cluster can't go on by itself. */
-function surveyOfLostQuorum({ answers }: RecoveryFacts, isFenced: boolean): Survey | RecoveryStep {
+function confirmQuorumLoss({ answers }: RecoveryFacts, isFenced: boolean): Survey | RecoveryStep {
   if (answers.survey === undefined) return ask({ about: "survey" });
   const survey = answers.laterSurvey ?? answers.survey;
-  const clusterIds = [...new Set(survey.copies.filter(isInUseHere).map(({ lineage }) => lineage.clusterId))];
+  const clusterIds = [...new Set(survey.copies.filter(isActiveLocalCopy).map(({ lineage }) => lineage.clusterId))];
   if (clusterIds.length > 1) return refuse({ kind: "different-clusters", clusterIds });
   // A fenced side has stopped serving, however many of its members run.
   if (isFenced && survey.led === undefined) return survey;
@@ -28,32 +32,32 @@ function surveyOfLostQuorum({ answers }: RecoveryFacts, isFenced: boolean): Surv
   return { ...refuse({ kind: "cluster-lives", sign }), survey };
 }
 
-/** Takes the most up-to-date copy. If one that wasn't seen may have more, only the operator may choose. */
+/** Picks the most up-to-date copy. If an unseen copy may have more data, it refuses, because only the operator may choose then. */
 function pickCopy(
   { copies, gaps }: Survey,
   { use, keep }: RecoveryOptions,
   isFenced: boolean,
 ): FoundData | RecoveryStep {
-  const own = keep === true ? copies.find(isInUseHere) : undefined;
+  const own = keep === true ? copies.find(isActiveLocalCopy) : undefined;
   const candidates = copies.filter(({ lineage }) => own === undefined || isSameCluster(lineage, own.lineage));
   const chosen = mostUpToDateFirst(candidates).find(({ name }) => use === undefined || name === use);
   if (chosen === undefined)
     return refuse(use === undefined ? { kind: "no-copy" } : { kind: "no-such-copy", name: use });
 
-  const notAsked = gaps.filter(({ mayRun }) => mayRun).map(({ name }) => name);
+  const unqueried = gaps.filter(({ mayRun }) => mayRun).map(({ name }) => name);
   // The members of the other side may run at the addresses of this side's list.
-  if (notAsked.length > 0 && use === undefined && !isFenced)
-    return refuse({ kind: "members-not-asked", members: notAsked, chosen: chosen.name });
+  if (unqueried.length > 0 && use === undefined && !isFenced)
+    return refuse({ kind: "members-not-asked", members: unqueried, chosen: chosen.name });
   if (use === undefined && candidates.some(({ lineage }) => supersedes(lineage, chosen.lineage)))
     return refuse({ kind: "no-newest-cluster", copies: newestOfEachCluster(candidates) });
   const isBackup = chosen.madeAt !== undefined;
   if (chosen.folder === undefined && !isBackup)
     return refuse({ kind: "copy-elsewhere", member: chosen.name });
-  const needs = gaps.flatMap(({ need = [], reach = Infinity }) =>
-    !isBackup && reach <= chosen.revision ? [] : need,
+  const fixes = gaps.flatMap(({ need: howToRead = [], reach: highestRevision = Infinity }) =>
+    !isBackup && highestRevision <= chosen.revision ? [] : howToRead,
   );
-  if (needs.length > 0 && use === undefined && keep !== true)
-    return refuse({ kind: "unreadable-copies", needs, chosen: chosen.name });
+  if (fixes.length > 0 && use === undefined && keep !== true)
+    return refuse({ kind: "unreadable-copies", needs: fixes, chosen: chosen.name });
   return chosen;
 }
 
@@ -65,47 +69,47 @@ function newestOfEachCluster(copies: readonly FoundData[]): string[] {
 }
 
 /** Finds the directory and the member of the new cluster. */
-function placeCopy(
+function assignDirectory(
   { directories, options }: RecoveryFacts,
   survey: Survey,
   chosen: FoundData,
   side: SplitBrainSide | undefined,
 ): Choice | RecoveryStep {
   const directory = directories.find(({ path }) => path === chosen.folder) ?? directories[0]!;
-  const otherSide = options.keep === true ? (side?.otherSide ?? otherSideAmong(survey, chosen)) : undefined;
-  const isInPlace = isInUseHere(chosen) && chosen.isLogShort !== true;
+  const otherSide = options.keep === true ? (side?.otherSide ?? findOtherSide(survey, chosen)) : undefined;
+  const isInPlace = isActiveLocalCopy(chosen) && chosen.isLogShort !== true;
   if (otherSide !== undefined && !isInPlace) return refuse({ kind: "keep-needs-intact-data" });
   const { path, record, hasEtcdData } = directory;
   if (hasEtcdData && record.identity?.hasRun !== true) return refuse({ kind: "etcd-data", path });
-  const member = memberIn(directory, chosen, survey, options.name);
+  const member = findMember(directory, chosen, survey, options.name);
   if (member === undefined)
     return refuse({ kind: "unknown-member", path, members: survey.members.map(({ name }) => name) });
   return { survey, chosen, directory, member, isInPlace, otherSide };
 }
 
-/** A member that has been stopped since the failover doesn't know of it. But the other side answers. */
-function otherSideAmong({ copies }: Survey, chosen: FoundData): Ancestor | undefined {
+/** Finds the other side of a split brain in the survey. A member that has been stopped since the failover has no record of it, but the other side responds. */
+function findOtherSide({ copies }: Survey, chosen: FoundData): Ancestor | undefined {
   const other = copies.find(
     ({ memberId, lineage }) => memberId !== undefined && !isSameCluster(lineage, chosen.lineage),
   )?.lineage;
   return other && { clusterId: other.clusterId, mark: other.mark, replacedAt: orderedAt(other) };
 }
 
-function memberIn(
+function findMember(
   { record: { identity }, ids, isSeparateNode }: RecoveryDirectory,
   { quarantined }: FoundData,
   { members }: Survey,
-  givenName: string | undefined,
+  explicitName: string | undefined,
 ): Choice["member"] | undefined {
   const id = ids?.memberId ?? identity?.memberId ?? quarantined?.memberId;
   const onlyName = members.length === 1 ? members[0]!.name : undefined;
-  const name = identity?.name ?? quarantined?.name ?? givenName ?? onlyName;
-  const listed = members.find((one) => one.id === id) ?? members.find((one) => one.name === name);
+  const name = identity?.name ?? quarantined?.name ?? explicitName ?? onlyName;
+  const listed = members.find((member) => member.id === id) ?? members.find((member) => member.name === name);
   if (listed === undefined) return undefined;
   // The flags of a raft-node may name its id.
   return { ...listed, id: id ?? (isSeparateNode ? listed.id : undefined), name: name ?? listed.name };
 }
 
-function isInUseHere({ folder, quarantined }: FoundData): boolean {
+function isActiveLocalCopy({ folder, quarantined }: FoundData): boolean {
   return folder !== undefined && quarantined === undefined;
 }

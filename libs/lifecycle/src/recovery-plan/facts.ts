@@ -2,7 +2,7 @@ import type { Survey } from "../recovery";
 import type { Plan, RecoveryDirectory } from "./plans";
 import type { WitnessReading } from "./witness-reading";
 
-/** All that `planRecovery` knows. */
+/** The input of `planRecovery`. */
 export interface RecoveryFacts {
   readonly options: RecoveryOptions;
   /** The data directories on this machine, as they are now. There is at least one. */
@@ -19,7 +19,7 @@ export interface RecoveryFacts {
 export interface RecoveryOptions {
   /** The name of the copy that the operator has chosen. */
   readonly use?: string | undefined;
-  /** The member that runs in an empty directory. */
+  /** The name of the member that is to run in an empty directory. */
   readonly name?: string | undefined;
   readonly bumpRevision?: number | undefined;
   readonly keep?: boolean | undefined;
@@ -29,9 +29,9 @@ export interface RecoveryOptions {
 
 export interface RecoveryAnswers {
   readonly survey?: Survey;
-  /** Taken once the members have had the time to notice that their leader lacks a majority. */
+  /** A second survey, taken once the members have had time to notice that their leader lacks a majority. */
   readonly laterSurvey?: Survey;
   readonly witness?: WitnessReading;
-  /** Taken at the next note of a voter, or once that note is overdue. */
+  /** A second reading of the witness, taken when a voter writes its next witness note, or once that note is overdue. */
   readonly laterWitness?: WitnessReading;
 }

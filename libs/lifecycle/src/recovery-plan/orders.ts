@@ -1,4 +1,4 @@
-// What a confirmed plan stores in the data directory.
+// Builds the recovery intents that a confirmed plan stores in the data directory.
 import { ANY_MARK, withLossConfirmed } from "@quorate/lineage";
 import { hasVote, isStandby } from "@quorate/quorum";
 import { urlsAfterRecovery } from "../addresses";
@@ -6,18 +6,24 @@ import type { InPlaceOrder } from "../record";
 import { orderFor, type FoundData } from "../recovery";
 import type { Choice, KeepPlan, NewClusterPlan } from "./plans";
 
-/** @param at The time of the operator's confirmation. */
-export function keepOrderFor({ lineage, otherSide }: KeepPlan, at: number): InPlaceOrder {
-  return { lineage: withLossConfirmed(lineage, otherSide, at), isSource: false };
+/**
+ * Returns the intent that keeps the serving side of a split brain.
+ *
+ * @param confirmedAt The time of the operator's confirmation.
+ */
+export function keepOrderFor({ lineage, otherSide }: KeepPlan, confirmedAt: number): InPlaceOrder {
+  return { lineage: withLossConfirmed(lineage, otherSide, confirmedAt), isSource: false };
 }
 
 /**
+ * Returns the intent that continues the chosen copy's log as a new cluster.
+ *
  * @param clusterId The id of the new cluster.
- * @param at The time of the operator's confirmation.
+ * @param confirmedAt The time of the operator's confirmation.
  */
-export function inPlaceOrderFor(plan: NewClusterPlan, clusterId: bigint, at: number): InPlaceOrder {
+export function inPlaceOrderFor(plan: NewClusterPlan, clusterId: bigint, confirmedAt: number): InPlaceOrder {
   const { chosen, revision, otherSide } = plan;
-  const order = orderFor({
+  const intent = orderFor({
     clusterId,
     source: chosen.lineage,
     fork: { ...chosen.last, revision: chosen.committed?.revision ?? chosen.revision },
@@ -26,13 +32,13 @@ export function inPlaceOrderFor(plan: NewClusterPlan, clusterId: bigint, at: num
       mark: lineage.mark ?? ANY_MARK,
       ancestors: [],
     })),
-    at,
+    at: confirmedAt,
     revision,
     isFailover: false,
     ...urlsOf(plan),
   });
-  if (otherSide === undefined) return order;
-  return { ...order, lineage: withLossConfirmed(order.lineage, otherSide, at) };
+  if (otherSide === undefined) return intent;
+  return { ...intent, lineage: withLossConfirmed(intent.lineage, otherSide, confirmedAt) };
 }
 
 /**
@@ -43,7 +49,7 @@ export function replacedCopies({ chosen, survey }: Choice): FoundData[] {
   return survey.copies.filter((copy) => copy === chosen || copy.quarantined === undefined);
 }
 
-/** Returns the peer URLs of the new cluster's member, and those of the former members, which it keeps calling. */
+/** Returns the peer URLs of the new cluster's member, and those of the former members, which it keeps dialing. */
 export function urlsOf({ survey, directory, member }: Choice): ReturnType<typeof urlsAfterRecovery> {
   const listed = survey.members.flatMap(({ peerUrls }) => peerUrls);
   return urlsAfterRecovery(directory.record.addresses, member.peerUrls, listed);

@@ -30,12 +30,12 @@ export interface SplitBrainSide {
 /** What the operator is shown, and confirms. */
 export type Plan = KeepPlan | NewClusterPlan;
 
-/** The serving side of a split brain stays the cluster. One of its members only notes that the operator has given up the other side. */
+/** The serving side of a split brain stays the cluster. One of its members only records that the operator has given up the other side. */
 export interface KeepPlan extends SplitBrainSide {
   readonly kind: "keep-side";
 }
 
-/** The copy that becomes the cluster, and where. */
+/** The copy that becomes the cluster, with the directory and the member that it runs as. */
 export interface Choice {
   readonly survey: Survey;
   readonly chosen: FoundData;
@@ -56,9 +56,6 @@ export interface NewClusterPlan extends Choice {
   readonly witness: WitnessReading;
   /** `undefined` if the cluster has no witness. */
   readonly finding: WitnessFinding | undefined;
-  /**
-   * Set if the data have run at other addresses, so that they may be a clone of a cluster that lives. The witness is then the original's,
-   * and is left alone.
-   */
+  /** Set if the data have run at other addresses, so that they may be a clone of a live cluster. The witness is then the original's, and is left alone. */
   readonly clone: { readonly isOriginalAlive: boolean } | undefined;
 }

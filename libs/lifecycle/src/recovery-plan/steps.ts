@@ -14,14 +14,14 @@ export type RecoveryStep = { readonly survey?: Survey; readonly plan?: Plan } & 
   | { readonly kind: "order"; readonly plan: Plan }
 );
 
-/** `about` names the field of `RecoveryAnswers` that takes the response. */
+/** A query that the planner makes of the command. `about` names the field of `RecoveryResponses` that takes the response. */
 export type RecoveryQuestion =
   | { readonly about: "survey" | "laterSurvey" }
-  | (WitnessQuestion & { readonly about: "witness" })
-  | (WitnessQuestion & { readonly about: "laterWitness"; readonly before: WitnessReading });
+  | (WitnessQuery & { readonly about: "witness" })
+  | (WitnessQuery & { readonly about: "laterWitness"; readonly before: WitnessReading });
 
-interface WitnessQuestion {
-  /** Names the voters and their objects. */
+interface WitnessQuery {
+  /** The survey, which names the voters and their witness keys. */
   readonly survey: Survey;
   /** The directory whose member knows how to reach the witness. */
   readonly directory: RecoveryDirectory;
@@ -41,14 +41,14 @@ export type RecoveryRefusal =
   | { readonly kind: "unreadable-witness" | "restore-while-running"; readonly chosen: string }
   | { readonly kind: "etcd-data"; readonly path: string }
   | { readonly kind: "unknown-member"; readonly path: string; readonly members: readonly string[] }
-  /** A voter has written to the witness while the command ran. `isAlive`: it surely runs. */
+  /** A voter has written to the witness while the command ran. `isAlive` is true if that voter is certainly running. */
   | { readonly kind: "witness-note"; readonly member: string; readonly isAlive: boolean }
-  /** These three have happened while the prompt was open. */
+  /** This refusal and the next report what changed while the prompt was open. */
   | { readonly kind: "fuller-copy" | "witness-claimed" }
   | { readonly kind: "directory-changed"; readonly path: string };
 
-export function ask(question: RecoveryQuestion): RecoveryStep {
-  return { kind: "ask", question };
+export function ask(query: RecoveryQuestion): RecoveryStep {
+  return { kind: "ask", question: query };
 }
 
 export function refuse(refusal: RecoveryRefusal): RecoveryStep {

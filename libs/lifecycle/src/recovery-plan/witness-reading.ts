@@ -3,7 +3,7 @@ import type { Survey } from "../recovery";
 
 /** What the witness holds about a cluster. `@quorate/witness` explains its objects and notes. */
 export interface WitnessReading {
-  /** Each object of the voters, or why it can't be read. */
+  /** The state of each of the voters' witness objects, or the error message if it can't be read. */
   readonly objects: readonly (WitnessObject | string)[];
   readonly notes: readonly VoterNote[];
 }
@@ -24,10 +24,10 @@ export interface VoterNote {
 }
 
 export function isFullyRead({ objects }: WitnessReading): boolean {
-  return objects.every((one) => typeof one !== "string");
+  return objects.every((object) => typeof object !== "string");
 }
 
-/** Whether a voter that the survey hasn't found may still run. Without a note of it, waiting would show nothing. */
+/** Whether a voter that the survey hasn't found may still be running. Only voters with a witness note count, because waiting would show nothing of the others. */
 export function mayBeAlive({ notes }: WitnessReading, { copies }: Survey): boolean {
   const isFound = (member: bigint): boolean => copies.some(({ memberId }) => memberId === member);
   return notes.some(({ member, isStopped }) => !isStopped && !isFound(member));

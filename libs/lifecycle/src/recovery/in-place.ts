@@ -3,8 +3,8 @@
  *
  * The members have nearly the same log already, so the log simply goes on under a new cluster id:
  *
- * 1. The order is stored at the most up-to-date member, the *source*. It has the whole lineage of the new cluster. So whoever carries it
- *    out, and however often, the result is the same.
+ * 1. The recovery intent is stored at the most up-to-date member, the *source*. It has the whole lineage of the new cluster. So whoever carries it
+ *    out, and however many times, the result is the same.
  * 2. While its Raft is stopped, the source appends one entry that counts as committed, makes it the only voter, and lets the revision jump.
  *    That single synced write is the recovery.
  * 3. Every other member finds the new cluster by itself: see `split-brain/`. If its log ends at or before the *fork*, the source's last old
@@ -19,10 +19,10 @@ import { ancestorIn, ancestorsOf, compareLogEnds, type Fork, type Lineage } from
 import type { Answers, Folder } from "../facts";
 import { NONE, retirementIn, withAddresses, type InPlaceOrder, type MemberRecord } from "../record";
 
-/** The source of a failover that has not begun within this time drops its order, because the operator has probably gone on in another way. */
+/** How long the intent of a failover stays valid. A source that has not begun by then drops it, because the operator has probably taken another course. */
 export const FAILOVER_ORDER_MS = 60_000;
 
-/** What the operator has confirmed. */
+/** The recovery or failover that the operator has confirmed. */
 export interface RecoveryRequest extends Pick<InPlaceOrder, "sites" | "peerUrls" | "formerPeers"> {
   /** The id of the new cluster. */
   readonly clusterId: bigint;
@@ -31,27 +31,31 @@ export interface RecoveryRequest extends Pick<InPlaceOrder, "sites" | "peerUrls"
   readonly fork: Fork;
   /** Further clusters whose members shall join the new one. */
   readonly others: readonly Lineage[];
-  /** In milliseconds since 1970. */
+  /** When the operator confirmed it, in milliseconds since 1970. */
   readonly at: number;
   /** The revision at which the new cluster begins. */
   readonly revision: number;
   readonly isFailover: boolean;
 }
 
-/** Why an order must be dropped: the data are not those that the operator was shown. */
+/** Why a recovery intent must be dropped: the data are not those that the operator was shown. */
 export type Obstacle = "unreadable" | "other-cluster" | "corrupt" | "log-changed" | "retired" | "late";
 
-/** Returns the order for the source. */
+/** Returns the recovery intent that the source stores. */
 export function orderFor(request: RecoveryRequest): InPlaceOrder {
-  const { clusterId, source, fork, others, at, revision, isFailover, sites, peerUrls, formerPeers } = request;
-  const [first, ...rest] = ancestorsOf(source, fork, others, at).map((one) =>
-    isFailover && one.replacedAt === at ? { ...one, isFailover } : one,
+  const { clusterId, source, fork, others, at: confirmedAt, revision, isFailover, sites, peerUrls, formerPeers } = request;
+  const [parent, ...olderAncestors] = ancestorsOf(source, fork, others, confirmedAt).map((ancestor) =>
+    isFailover && ancestor.replacedAt === confirmedAt ? { ...ancestor, isFailover } : ancestor,
   );
-  const ancestors = [{ ...first!, isInPlace: true, nextRevision: revision }, ...rest];
+  const ancestors = [{ ...parent!, isInPlace: true, nextRevision: revision }, ...olderAncestors];
   return { lineage: { clusterId, ancestors }, isSource: true, sites, peerUrls, formerPeers };
 }
 
-/** @returns `undefined` if the order may be carried out. */
+/**
+ * Checks that a recovery intent still fits the data.
+ *
+ * @returns `undefined` if the intent may be carried out.
+ */
 export function findObstacle(
   { lineage, isSource }: InPlaceOrder,
   { record, corruption }: Pick<Folder, "record" | "corruption">,
@@ -67,19 +71,19 @@ export function findObstacle(
   if (compareLogEnds(log.last, fork!) !== 0) return "log-changed";
   if (isFailover !== true) return undefined;
   if (retirementIn(record, clusterId) !== undefined) return "retired";
-  // An order without a revision was stored before the last upgrade.
+  // An intent without a revision was stored before the last upgrade.
   const isLate = nextRevision === undefined || Math.abs(log.readAt - replacedAt) > FAILOVER_ORDER_MS;
   return isLate ? "late" : undefined;
 }
 
-/** Returns the record once the data belong to the new cluster. A stored order stays in it until {@link withoutOrder}. */
-export function afterRecovery(record: MemberRecord, order: InPlaceOrder): MemberRecord {
+/** Returns the record once the data belong to the new cluster. A stored intent stays in it until {@link withoutRecoveryIntent}. */
+export function afterRecovery(record: MemberRecord, intent: InPlaceOrder): MemberRecord {
   const { identity, addresses, recovery } = record;
-  const { lineage, formerPeers = addresses.formerPeers } = order;
+  const { lineage, formerPeers = addresses.formerPeers } = intent;
   const { clusterId } = lineage;
   // A `--force-new-cluster` that is still among the flags must stay without effect.
   const forced = identity?.forced && { ...identity.forced, clusterId };
-  const next = order.mayBeUnlisted === true ? "following" : "none";
+  const next = intent.mayBeUnlisted === true ? "following" : "none";
   return {
     ...withAddresses(record, { formerPeers, predecessorPeers: identity?.peers, rejoin: undefined }),
     identity: identity && { ...identity, clusterId, forced },
@@ -92,7 +96,7 @@ export function afterRecovery(record: MemberRecord, order: InPlaceOrder): Member
   };
 }
 
-/** Returns the record after its order was carried out or dropped. */
+/** Returns the record after its recovery intent was carried out or dropped. */
 export function withoutOrder(record: MemberRecord): MemberRecord {
   const { recovery } = record;
   return recovery.state === "applying" ? { ...record, recovery: { state: recovery.next } } : record;

@@ -7,7 +7,7 @@ import { majorityAmong, type FoundData, type Survey } from "./survey";
 export interface LostWrites {
   readonly copy: FoundData;
   readonly loss: Loss;
-  /** False if no client was told of them, or if they are only in an old backup of another cluster. */
+  /** Whether the loss matters. False if the writes were never acknowledged, or if they are only in an old backup of another cluster. */
   readonly isSerious: boolean;
 }
 
@@ -15,9 +15,9 @@ export interface LostWrites {
 export interface LossReport {
   readonly chosen: FoundData;
   readonly lost: readonly LostWrites[];
-  /** The members that may have later writes, because they could not be asked, or only in part. */
+  /** The members that may have later writes, because they could not be queried, or only in part. */
   readonly unseen: readonly string[];
-  /** An earlier recovery has replaced the chosen copy's cluster, and no copy of its successor was found. */
+  /** Whether an earlier recovery has replaced the chosen copy's cluster, and no copy of its successor was found. */
   readonly isSuccessorMissing: boolean;
   /** The copies whose writes could not be compared. Their logs end earlier, which proves nothing if a disk has gone back in time. */
   readonly uncompared: readonly string[];
@@ -27,27 +27,32 @@ export interface LossReport {
   readonly restartable: readonly string[] | undefined;
 }
 
+/** What would be lost if the operator chose another copy. */
 export interface Alternative {
   readonly chosen: FoundData;
   readonly lost: readonly LostWrites[];
-  /** Whether any copy has more. That includes what an earlier recovery gave up, which `lost` leaves out. */
+  /** Whether any other copy has writes that this one lacks. That includes what an earlier recovery gave up, which `lost` leaves out. */
   readonly lacksAny: boolean;
 }
 
-/** @param keepsSide The operator has chosen a side of a split brain, so neither another copy nor a plain restart is an alternative. */
+/**
+ * Compares the chosen copy with all others in the survey, and reports what a recovery from it loses.
+ *
+ * @param keepsSide True if the operator has chosen a side of a split brain. Then neither another copy nor a plain restart is an alternative.
+ */
 export function reportLosses(chosen: FoundData, survey: Survey, keepsSide = false): LossReport {
   const copies = mostUpToDateFirst(survey.copies);
-  const lost = lostWith(chosen, copies);
-  const others = (all: readonly FoundData[]): FoundData[] => all.filter((copy) => copy !== chosen);
+  const lost = findLostWrites(chosen, copies);
+  const withoutChosen = (all: readonly FoundData[]): FoundData[] => all.filter((copy) => copy !== chosen);
   const addsNothing = (copy: FoundData): boolean => lossOf(copy, chosen) === undefined;
   const unseen = [
     ...survey.gaps.filter(({ memberId }) => memberId !== undefined),
-    ...others(survey.copies).filter((copy) => copy.mayHaveMore === true && addsNothing(copy)),
+    ...withoutChosen(survey.copies).filter((copy) => copy.mayHaveMore === true && addsNothing(copy)),
   ];
-  const uncompared = others(copies)
+  const uncompared = withoutChosen(copies)
     .filter((copy) => copy.mayHaveMore !== true && addsNothing(copy))
     .filter(({ changes }) => partingOf(changes, chosen.changes) === undefined);
-  const choices = !keepsSide && lost.some(({ isSerious }) => isSerious) ? others(copies) : [];
+  const choices = !keepsSide && lost.some(({ isSerious }) => isSerious) ? withoutChosen(copies) : [];
   return {
     chosen,
     lost,
@@ -56,14 +61,14 @@ export function reportLosses(chosen: FoundData, survey: Survey, keepsSide = fals
     uncompared: uncompared.map(({ name }) => name),
     alternatives: choices.map((choice) => ({
       chosen: choice,
-      lost: lostWith(choice, copies),
+      lost: findLostWrites(choice, copies),
       lacksAny: copies.some((other) => other !== choice && lossOf(other, choice) !== undefined),
     })),
     restartable: keepsSide ? undefined : findRestartable(survey),
   };
 }
 
-function lostWith(chosen: FoundData, copies: readonly FoundData[]): LostWrites[] {
+function findLostWrites(chosen: FoundData, copies: readonly FoundData[]): LostWrites[] {
   return copies.flatMap((copy) => {
     const loss = copy === chosen ? undefined : lossOf(copy, chosen);
     if (loss === undefined || wasGivenUp(copy, chosen, loss)) return [];
@@ -74,7 +79,7 @@ function lostWith(chosen: FoundData, copies: readonly FoundData[]): LostWrites[]
   });
 }
 
-/** An earlier recovery or restore has left these data behind, and this choice changes nothing about that. */
+/** Whether an earlier recovery or restore has already left the `other` data behind, so that this choice changes nothing for them. */
 function wasGivenUp(other: FoundData, chosen: FoundData, { kind }: Loss): boolean {
   if (other.quarantined === undefined || chosen.quarantined !== undefined) return false;
   // A backup may be older than the data.
@@ -89,7 +94,7 @@ function isSuccessorMissing(chosen: FoundData, copies: readonly FoundData[]): bo
   return isReplaced && !copies.some(({ lineage }) => ancestorIn(lineage, chosen.lineage));
 }
 
-/** A majority that can still vote needs no recovery, if the leader that it would elect has all that was found. */
+/** Returns the voters that only need to be started, if they are a majority. They need no recovery if the leader that they would elect has all data that were found. */
 function findRestartable(survey: Survey): string[] | undefined {
   const voting = survey.copies.filter(
     ({ memberId, retiredAs }) => memberId !== undefined && retiredAs === undefined,
@@ -99,6 +104,6 @@ function findRestartable(survey: Survey): string[] | undefined {
     survey,
   );
   if (majority === undefined) return undefined;
-  const lost = lostWith(mostUpToDateFirst(voting)[0]!, survey.copies);
+  const lost = findLostWrites(mostUpToDateFirst(voting)[0]!, survey.copies);
   return lost.some(({ isSerious }) => isSerious) ? undefined : majority;
 }

@@ -10,39 +10,36 @@ import type { FoundData } from "./survey";
  */
 export function mostUpToDateFirst(copies: readonly FoundData[]): FoundData[] {
   const own = copies.find(
-    ({ madeAt, quarantined }) => madeAt === undefined && quarantined === undefined,
+    ({ madeAt: backupCreatedAt, quarantined }) => backupCreatedAt === undefined && quarantined === undefined,
   )?.lineage;
   const isOwn = ({ lineage }: FoundData): number => Number(own !== undefined && isSameCluster(lineage, own));
   const isInUse = ({ quarantined }: FoundData): number => Number(quarantined === undefined);
-  const left = copies.toSorted(
+  const presorted = copies.toSorted(
     (a, b) =>
       isInUse(b) - isInUse(a) ||
       isOwn(b) - isOwn(a) ||
       compareLogEnds(b.last, a.last) ||
       Number(b.folder !== undefined) - Number(a.folder !== undefined),
   );
-  return rankedBy(left, surpasses);
+  return rankedBy(presorted, ranksAbove);
 }
 
-function surpasses(one: FoundData, other: FoundData): boolean {
-  if (mayPrecedeRestore(one, other)) return false;
-  if (!isSameCluster(one.lineage, other.lineage)) return supersedes(one.lineage, other.lineage);
-  return compareCopies(one, other) === "ahead";
+function ranksAbove(copy: FoundData, other: FoundData): boolean {
+  if (mayPrecedeRestore(copy, other)) return false;
+  if (!isSameCluster(copy.lineage, other.lineage)) return supersedes(copy.lineage, other.lineage);
+  return compareCopies(copy, other) === "ahead";
 }
 
-/**
- * Whether data were perhaps quarantined by a restore that made the other copy's cluster. etcd's restore repeats the cluster id and begins the
- * terms anew, so without both marks the older data would seem to be ahead.
- */
-export function mayPrecedeRestore(one: FoundData, other: FoundData): boolean {
+/** Whether `copy` may have been quarantined by the restore that made the other copy's cluster. etcd's restore repeats the cluster id and restarts the terms, so without both lineage marks the older data would seem to be ahead. */
+export function mayPrecedeRestore(copy: FoundData, other: FoundData): boolean {
   if (
-    one.quarantined === undefined ||
+    copy.quarantined === undefined ||
     other.quarantined !== undefined ||
-    !isSameCluster(one.lineage, other.lineage)
+    !isSameCluster(copy.lineage, other.lineage)
   )
     return false;
   return (
-    one.lineage.mark !== other.lineage.mark ||
-    (one.lineage.mark === undefined && one.revision < other.revision)
+    copy.lineage.mark !== other.lineage.mark ||
+    (copy.lineage.mark === undefined && copy.revision < other.revision)
   );
 }

@@ -4,7 +4,7 @@ import { hasVote } from "@quorate/quorum";
 import { mostUpToDateFirst } from "./rank-copies";
 import type { FoundData, Gap, KnownMember, Survey } from "./survey";
 
-/** The response of one directory, member or store of backups. */
+/** What a survey learns from one directory, member or backup store. */
 export interface SurveyAnswer {
   readonly copy?: FoundData;
   readonly gap?: Gap;
@@ -13,18 +13,18 @@ export interface SurveyAnswer {
   readonly witnessObjects?: Survey["witnessObjects"];
   readonly isRunning?: boolean;
   readonly hasLeader?: boolean;
-  /** The name of the cluster. Only stopped data tell it. */
+  /** The name of the cluster. Only the data of a stopped member provide it. */
   readonly cluster?: string;
 }
 
-/** A member that has never started has no name yet. */
+/** Returns the member with its id as its name if it has none, which is so until its first start. */
 export function withName(member: KnownMember): KnownMember {
   return { ...member, name: member.name || hexId(member.id) };
 }
 
-/** All answers of a survey, by their source. */
+/** All responses of a survey, by their source. */
 export interface SurveyAnswers {
-  /** Those about the data that members use. The first is from this machine, if it has such data. */
+  /** The responses about data that members use. The first is from this machine, if it has such data. */
   readonly inUse: readonly SurveyAnswer[];
   readonly backups: readonly SurveyAnswer[];
   readonly quarantined: readonly SurveyAnswer[];
@@ -32,56 +32,60 @@ export interface SurveyAnswers {
 
 /** Returns the listed members that have not answered yet. */
 export function membersToAsk(answers: SurveyAnswers): KnownMember[] {
-  const { members = [] } = withNewestList(answers) ?? {};
-  // During a healing, a voter and its successor share their addresses. Whatever runs there is asked once.
+  const { members = [] } = findNewestMemberList(answers) ?? {};
+  // During a healing, a voter and its replacement share their addresses. The process that runs there is queried once.
   const isReplaced = (member: KnownMember): boolean =>
     hasVote(member) && members.some((other) => !hasVote(other) && other.name === member.name);
-  return members.filter((member) => !hasAnswered(member, answers) && !isReplaced(member));
+  return members.filter((member) => !hasResponded(member, answers) && !isReplaced(member));
 }
 
-/** @param ignoresOthers Members of another cluster than this machine's don't count as a sign of life. */
-export function joinAnswers(answers: SurveyAnswers, ignoresOthers: boolean): Survey {
-  const { members = [], joint, witnessObjects } = withNewestList(answers) ?? {};
-  const inUse = answers.inUse.map(unlessBlank);
+/**
+ * Merges the responses into a survey.
+ *
+ * @param ignoresOtherClusters If true, members of another cluster than this machine's don't count as a sign of life.
+ */
+export function joinAnswers(answers: SurveyAnswers, ignoresOtherClusters: boolean): Survey {
+  const { members = [], joint, witnessObjects } = findNewestMemberList(answers) ?? {};
+  const inUse = answers.inUse.map(blankAsGap);
   const [own] = inUse.flatMap(({ copy }) => copy ?? []);
   const isOther = ({ copy }: SurveyAnswer): boolean =>
     own !== undefined && copy !== undefined && !isSameCluster(copy.lineage, own.lineage);
-  const counted = inUse.filter((answer) => !(ignoresOthers && isOther(answer)));
-  const all = [...eachOnce(inUse), ...answers.backups, ...answers.quarantined];
+  const counted = inUse.filter((answer) => !(ignoresOtherClusters && isOther(answer)));
+  const all = [...deduplicate(inUse), ...answers.backups, ...answers.quarantined];
   const missing = members
-    .filter((member) => !hasAnswered(member, answers))
+    .filter((member) => !hasResponded(member, answers))
     .map(({ id, name }) => ({ name, memberId: id, why: `its data as member ${hexId(id)} were not found` }));
   return {
     members,
     joint,
     witnessObjects,
-    copies: withOwnNames(all.flatMap(({ copy }) => copy ?? [])),
+    copies: withUniqueNames(all.flatMap(({ copy }) => copy ?? [])),
     gaps: [...all.flatMap(({ gap }) => gap ?? []), ...missing],
-    running: counted.flatMap((answer) => (answer.isRunning === true ? (idOf(answer) ?? []) : [])),
+    running: counted.flatMap((answer) => (answer.isRunning === true ? (memberIdOf(answer) ?? []) : [])),
     led: counted.find(({ hasLeader }) => hasLeader)?.copy?.name,
   };
 }
 
-/** The newest list of members is that of data in use. */
-function withNewestList({ inUse, backups, quarantined }: SurveyAnswers): SurveyAnswer | undefined {
+/** Returns the response with the newest member list. Data in use come first, then backups, then quarantined data. */
+function findNewestMemberList({ inUse, backups, quarantined }: SurveyAnswers): SurveyAnswer | undefined {
   return newestWithMembers(inUse) ?? newestWithMembers(backups) ?? newestWithMembers(quarantined);
 }
 
-function hasAnswered({ id }: KnownMember, { inUse }: SurveyAnswers): boolean {
-  return inUse.some((answer) => idOf(answer) === id);
+function hasResponded({ id }: KnownMember, { inUse }: SurveyAnswers): boolean {
+  return inUse.some((answer) => memberIdOf(answer) === id);
 }
 
-/** A running member may have been heard through several brokers. But each stopped directory counts, since a member may have left several. */
-function eachOnce(answers: readonly SurveyAnswer[]): SurveyAnswer[] {
-  const keyOf = (answer: SurveyAnswer): string | bigint | undefined =>
-    (answer.isRunning === undefined ? answer.copy?.folder : undefined) ?? idOf(answer);
+/** Drops duplicate responses: a running member may have responded through several brokers. But each stopped directory counts, since a member may have left several. */
+function deduplicate(answers: readonly SurveyAnswer[]): SurveyAnswer[] {
+  const dedupKey = (answer: SurveyAnswer): string | bigint | undefined =>
+    (answer.isRunning === undefined ? answer.copy?.folder : undefined) ?? memberIdOf(answer);
   return answers
     .toSorted((a, b) => Number(b.copy?.folder !== undefined) - Number(a.copy?.folder !== undefined))
-    .filter((answer, at, all) => all.findIndex((other) => keyOf(other) === keyOf(answer)) === at);
+    .filter((answer, index, all) => all.findIndex((other) => dedupKey(other) === dedupKey(answer)) === index);
 }
 
 /** Numbers the copies that share a name, so that `--use` can choose each. The most up-to-date one keeps the plain name. */
-function withOwnNames(copies: readonly FoundData[]): FoundData[] {
+function withUniqueNames(copies: readonly FoundData[]): FoundData[] {
   const ranked = mostUpToDateFirst(copies);
   return copies.map((copy) => {
     const rank = ranked.filter(({ name }) => name === copy.name).indexOf(copy);
@@ -89,8 +93,8 @@ function withOwnNames(copies: readonly FoundData[]): FoundData[] {
   });
 }
 
-/** A member that was admitted and has fetched nothing yet belongs to the newest cluster, but must not pass for its most up-to-date copy. */
-function unlessBlank(answer: SurveyAnswer): SurveyAnswer {
+/** Turns the response of a member that was admitted, and has fetched nothing yet, into a gap. It belongs to the newest cluster, but must not be taken for its most up-to-date copy. */
+function blankAsGap(answer: SurveyAnswer): SurveyAnswer {
   const { copy, members } = answer;
   if (copy === undefined || members?.length !== 0) return answer;
   return {
@@ -105,6 +109,6 @@ function newestWithMembers(answers: readonly SurveyAnswer[]): SurveyAnswer | und
   return newest && answers.find(({ copy }) => copy === newest);
 }
 
-function idOf({ copy, gap }: SurveyAnswer): bigint | undefined {
+function memberIdOf({ copy, gap }: SurveyAnswer): bigint | undefined {
   return (copy ?? gap)?.memberId;
 }

@@ -16,9 +16,9 @@ export interface FoundData extends Copy {
   readonly memberId?: bigint | undefined;
   readonly where: string;
   readonly revision: number;
-  /** A running member can't tell the revisions of the entries that it has not applied yet. */
+  /** How many log entries a running member has not applied yet. It can't report their revisions. */
   readonly unappliedEntries?: number;
-  /** Set if its member must not vote with these data again. */
+  /** Why the data are retired, if their member must not vote with them again. */
   readonly retiredAs?: Retired["state"] | undefined;
   /** Set for quarantined data, with the names that their member and its cluster had. */
   readonly quarantined?: {
@@ -27,19 +27,19 @@ export interface FoundData extends Copy {
     readonly cluster: string;
     readonly memberId?: bigint;
   };
-  /** Set if its log may be longer. At its client address, a member may tell only its term and its commit index. */
+  /** Set if the copy's log may be longer than `last`. At its client address, a member may report only its term and its commit index. */
   readonly mayHaveMore?: boolean;
-  /** Set for a member whose data directory is here. */
+  /** The path of the member's data directory, if that is on this machine. */
   readonly folder?: string;
   /** When a backup was made, in milliseconds since 1970. */
   readonly madeAt?: number;
   /** When the leader wrote its newest revision, in milliseconds since 1970. */
   readonly writtenAt?: number | undefined;
-  /** Its log has lost entries that its state has, so the log can't go on. */
+  /** Set if the copy's log has lost entries that its state has applied, so that the log can't be continued. */
   readonly isLogShort?: boolean;
 }
 
-/** Returns what a member's record says about its data, which are of this cluster. */
+/** Returns the fields of a surveyed copy that come from its member's record. `clusterId` is the cluster of the data. */
 export function recordedFacts(
   record: MemberRecord,
   clusterId: bigint,
@@ -55,9 +55,9 @@ export interface Gap {
   readonly name: string;
   readonly memberId?: bigint | undefined;
   readonly why: string;
-  /** Something runs at its addresses, and may have data. */
+  /** Set if a process runs at its addresses, and may have data. */
   readonly mayRun?: boolean;
-  /** Set if it is known to have data, and can't be read: a sentence that tells the operator how to make it readable. */
+  /** A sentence that tells the operator how to make the data readable. Set if they are known to exist, but can't be read. */
   readonly need?: string;
   /** For backups: the highest revision that they are known to have. A disk with this revision doesn't need them. */
   readonly reach?: number | undefined;
@@ -71,12 +71,12 @@ export interface KnownMember extends StandbyFlag {
   readonly role: MemberRole;
 }
 
-/** What is left of a cluster. */
+/** What `quorate recover` has found of a cluster: its members, the copies of its data, and what could not be seen. */
 export interface Survey {
   readonly members: readonly KnownMember[];
   /** Set while one voter replaces another. Then the cluster needs a majority of the voters before, and one of those after. */
   readonly joint?: VoterSets<bigint> | undefined;
-  /** The addresses of the voters' objects of the witness. A joint configuration may have two. */
+  /** The witness keys of the voters. A joint configuration may have two. */
   readonly witnessObjects?: readonly string[] | undefined;
   readonly copies: readonly FoundData[];
   readonly gaps: readonly Gap[];
@@ -88,15 +88,15 @@ export interface Survey {
 
 export const BACKUP = "backup";
 
-/** Shows that a cluster has not lost its quorum. */
+/** Evidence that a cluster has not lost its quorum. */
 export type SignOfLife =
   | { readonly kind: "leader"; readonly seenBy: string }
   | { readonly kind: "majority"; readonly voters: readonly string[] };
 
 /** Returns why the cluster must not be recovered, whatever copy is chosen. */
 export function findSignOfLife(survey: Survey): SignOfLife | undefined {
-  const { copies, gaps, led } = survey;
-  if (led !== undefined) return { kind: "leader", seenBy: led };
+  const { copies, gaps, led: memberWithLeader } = survey;
+  if (memberWithLeader !== undefined) return { kind: "leader", seenBy: memberWithLeader };
   // Members that wait for the first entry of an earlier recovery can't elect a leader, however many they are.
   const running = survey.running.filter(
     (id) => !copies.some(({ memberId, lineage, last }) => memberId === id && awaitedRecovery(lineage, last)),

@@ -2,24 +2,24 @@ import type { OtherCluster } from "../facts";
 import type { Stranger } from "../observations";
 import type { Conflict } from "../split-brain";
 
-/** "ignored-successor": a recovery has replaced this cluster's id, but the cluster was restored on purpose. */
+/** Another cluster that a running member has detected. "ignored-successor" means that a recovery has replaced this cluster's id, but this cluster was restored on purpose. */
 export type Encounter = Conflict | Stranger | { readonly kind: "ignored-successor"; readonly where: string };
 
 /**
- * Whether a member stays ready while it meets another cluster. If both clusters may take writes, it doesn't: a load balancer would spread
+ * Whether a member stays ready while it sees another cluster. If both clusters may take writes, it doesn't: a load balancer would spread
  * the clients over both.
  */
-export function staysReady(encounter: Encounter): boolean {
-  switch (encounter.kind) {
+export function staysReady(detected: Encounter): boolean {
+  switch (detected.kind) {
     case "fenced":
     case "ignored-successor":
       return false;
     case "outliving":
-      return encounter.hasLeader;
+      return detected.hasLeader;
     case "predecessor":
-      return encounter.yields;
+      return detected.yields;
     case "unrelated":
-      return !encounter.mayHaveLeader;
+      return !detected.mayHaveLeader;
     // The other side of a split brain is fenced. A clone and its original share no address, so neither gets the other's clients.
     case "serving":
     case "original":
@@ -28,25 +28,25 @@ export function staysReady(encounter: Encounter): boolean {
   }
 }
 
-/** Returns the form that the health pages, `quorate doctor` and other members read. They take `mayBeIdle` for "stays ready". */
-export function reportOf(encounter: Encounter): OtherCluster {
-  const url = ("where" in encounter ? encounter.where : undefined) ?? "an unknown address";
-  const mayBeIdle = staysReady(encounter);
-  switch (encounter.kind) {
+/** Converts a detected cluster to the form that the health pages, `quorate doctor` and other members read. They take `mayBeIdle` to mean "stays ready". */
+export function reportOf(detected: Encounter): OtherCluster {
+  const url = ("where" in detected ? detected.where : undefined) ?? "an unknown address";
+  const mayBeIdle = staysReady(detected);
+  switch (detected.kind) {
     case "fenced":
       return {
-        url: encounter.where ?? "an address that doesn't answer now",
+        url: detected.where ?? "an address that doesn't answer now",
         isSuccessor: true,
         split: "held",
       };
     case "ignored-successor":
       return { url, isSuccessor: true };
     case "outliving":
-      return { url, isSuccessor: true, mayBeIdle, split: encounter.hasLeader ? "cancelling" : "held" };
+      return { url, isSuccessor: true, mayBeIdle, split: detected.hasLeader ? "cancelling" : "held" };
     case "serving":
       return { url, isSuccessor: false, mayBeIdle, split: "serving" };
     case "predecessor":
-      return { url, isSuccessor: false, mayBeIdle, ...(!encounter.yields && { isUnrelated: false }) };
+      return { url, isSuccessor: false, mayBeIdle, ...(!detected.yields && { isUnrelated: false }) };
     case "unrelated":
       return { url, isSuccessor: false, isUnrelated: true, mayBeIdle };
     case "original":

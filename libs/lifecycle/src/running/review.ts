@@ -7,68 +7,70 @@ import { knowsNoWrite, reactAsPredecessor, reactAsSuccessor, type Reaction } fro
 import { refuse, type Refusal } from "../step";
 import { reportOf, staysReady } from "./other-cluster";
 
-/**
- * A member of a replaced cluster stops within this time once it meets the successor. So the brokers of another cluster are reported only
- * if they are met for longer.
- */
-const GIVE_WAY_MS = 8000;
+/** How long the brokers of another cluster must be seen before they are reported. A member of a replaced cluster stops within this time once it sees the successor. */
+const OTHER_BROKERS_GRACE_MS = 8000;
 
 /** What a running member must do, and what it must report. */
 export interface Review extends Omit<Reaction, "conflict"> {
-  /** The process must end. Then nothing is changed. */
+  /** Set if the process must exit. Then nothing is changed. */
   readonly refusal?: Refusal | undefined;
-  /** For the log and the health pages. */
+  /** The other cluster to report in the log and on the health pages. */
   readonly otherCluster?: OtherCluster | undefined;
-  /** For its leader notices: see `Surroundings`. */
+  /** The rival to name in this member's leader notices: see `PeerGossip`. */
   readonly rival?: OtherCluster | undefined;
-  /** The host measures for how long this is true, and tells that in `metMs`. */
+  /** Whether the brokers of another cluster are visible. The host measures for how long this is true, and passes that in `otherBrokersSeenMs`. */
   readonly meetsOtherBrokers?: boolean;
   /** The members that were restored to another point. The host gives them to the next review. */
   readonly otherRestores?: readonly Notice[] | undefined;
-  /** Only for a possible clone: further peer URLs that its broker may call. */
+  /** Further peer URLs that the broker may dial. Set only for a possible clone. */
   readonly calls?: readonly string[] | undefined;
 }
 
-export function review(facts: RunningFacts): Review {
-  if (facts.hasOrder === true) return { restarts: true };
-  const seen = observe(facts);
-  const calls = seen.safeUrls;
-  const reaction = reactAsPredecessor(facts, seen) ?? reactAsSuccessor(facts, seen);
+/** Decides what a running member does about the other clusters of the same name that it sees. The host calls it periodically. */
+export function review(input: RunningFacts): Review {
+  if (input.hasOrder === true) return { restarts: true };
+  const observations = observe(input);
+  const urlsToDial = observations.safeUrls;
+  const reaction = reactAsPredecessor(input, observations) ?? reactAsSuccessor(input, observations);
   if (reaction !== undefined) {
     const { conflict, ...effects } = reaction;
     // The serving side of a split brain would stay ready, so a third cluster matters more. The fenced side still reports the split brain.
-    const third = conflict?.kind === "serving" ? seen.thirdCluster : undefined;
-    return { ...effects, otherCluster: third ?? (conflict && reportOf(conflict)), calls };
+    const thirdCluster = conflict?.kind === "serving" ? observations.thirdCluster : undefined;
+    return { ...effects, otherCluster: thirdCluster ?? (conflict && reportOf(conflict)), calls: urlsToDial };
   }
-  // A leader that doesn't list this member never calls it, so the next start must ask for a place.
-  if (facts.record.recovery.state === "following" && !facts.own.hasLeader && seen.peers.includeLeader)
+  // A leader that doesn't list this member never contacts it, so the next start must ask for admission.
+  if (input.record.recovery.state === "following" && !input.own.hasLeader && observations.peers.includeLeader)
     return { restarts: true };
-  if (seen.ignoredSuccessor !== undefined) {
-    const rival = reportOf({ kind: "ignored-successor", where: seen.ignoredSuccessor.where });
-    return { otherCluster: rival, rival, calls };
+  if (observations.ignoredSuccessor !== undefined) {
+    const rival = reportOf({ kind: "ignored-successor", where: observations.ignoredSuccessor.where });
+    return { otherCluster: rival, rival, calls: urlsToDial };
   }
   // A restored member runs on, because the others would not learn of its restore point otherwise.
-  const refusal = isUnledRestore(facts) ? undefined : refuseIfAbandoned(facts, seen);
-  const strangers = reportStrangers(seen, facts.metMs);
+  const refusal = isUnledRestore(input) ? undefined : refuseIfAbandoned(input, observations);
+  const foreignReport = reportForeignClusters(observations, input.metMs);
   return {
-    ...strangers,
-    ...reportRestores(facts, strangers),
-    ...(refusal ? { refusal } : { changes: tidyUp(facts, seen) }),
-    calls,
+    ...foreignReport,
+    ...reportRestores(input, foreignReport),
+    ...(refusal ? { refusal } : { changes: pruneRecord(input, observations) }),
+    calls: urlsToDial,
   };
 }
 
-/** Returns what a member tells its peers in its leader notices. @param last Its last review. */
-export function surroundingsOf(member: Pick<RunningMember, "writes" | "record">, last: Review): Surroundings {
+/**
+ * Returns what a member tells its peers in its leader notices.
+ *
+ * @param lastReview The member's last review.
+ */
+export function surroundingsOf(member: Pick<RunningMember, "writes" | "record">, lastReview: Review): Surroundings {
   const { vacated } = member.record.addresses;
-  return { vacated, rival: last.rival, sideReport: last.tells?.report, isUnused: knowsNoWrite(member) };
+  return { vacated, rival: lastReview.rival, sideReport: lastReview.tells?.report, isUnused: knowsNoWrite(member) };
 }
 
-function reportStrangers({ onSameBrokers, onOtherBrokers, peers }: Observations, metMs: number): Review {
-  const stranger = onSameBrokers ?? (metMs >= GIVE_WAY_MS ? onOtherBrokers : undefined);
-  const report = stranger && reportOf(stranger);
-  const rival = stranger === undefined || staysReady(stranger) ? undefined : report;
-  // The other cluster calls only the addresses that it knows. So a member that has joined later hears of it only from its peers.
+function reportForeignClusters({ onSameBrokers, onOtherBrokers, peers }: Observations, otherBrokersSeenMs: number): Review {
+  const foreign = onSameBrokers ?? (otherBrokersSeenMs >= OTHER_BROKERS_GRACE_MS ? onOtherBrokers : undefined);
+  const report = foreign && reportOf(foreign);
+  const rival = foreign === undefined || staysReady(foreign) ? undefined : report;
+  // The other cluster dials only the addresses that it knows. So a member that has joined later learns of it only from its peers.
   return {
     otherCluster: rival ?? peers.rivals[0] ?? report,
     rival,
@@ -76,25 +78,25 @@ function reportStrangers({ onSameBrokers, onOtherBrokers, peers }: Observations,
   };
 }
 
-/** At most one side of a restore has a leader, and that one stays ready. */
-function reportRestores(facts: RunningFacts, { rival }: Review): Review {
-  const others = otherRestores(facts);
+/** Reports members that were restored to another point. At most one of the restored clusters has a leader, and that one stays ready. */
+function reportRestores(input: RunningFacts, { rival }: Review): Review {
+  const others = otherRestores(input);
   if (others.length === 0) return {};
   const otherCluster = {
     ...reportOf({ kind: "unrelated", where: others[0]!.name, mayHaveLeader: rival !== undefined }),
-    restorePoints: restoredSides(facts, others),
+    restorePoints: restoredSides(input, others),
   };
   return { otherCluster, otherRestores: others };
 }
 
-/** If most other voters have begun another cluster, this member's own will never have a majority again. */
+/** Makes the member exit if most other voters have begun another cluster, because its own will then never have a majority again. */
 function refuseIfAbandoned(
   { flags, cluster, own }: RunningMember,
   { voters }: Observations,
 ): Refusal | undefined {
-  const { copies, empty, silent, inOtherCluster } = voters;
-  const staying = 1 + copies.length + empty.length + silent.length;
-  if (isMajority(staying, staying + inOtherCluster.length)) return undefined;
+  const { copies, empty, silent: unresponsive, inOtherCluster } = voters;
+  const remainingVoters = 1 + copies.length + empty.length + unresponsive.length;
+  if (isMajority(remainingVoters, remainingVoters + inOtherCluster.length)) return undefined;
   return refuse({
     kind: "voters-began-other-cluster",
     cluster,
@@ -103,18 +105,18 @@ function refuseIfAbandoned(
   });
 }
 
-/** Drops from the record what is over. */
-function tidyUp(member: RunningMember, seen: Observations): RecordChange[] {
+/** Returns the changes that drop obsolete entries from the record. */
+function pruneRecord(member: RunningMember, observations: Observations): RecordChange[] {
   const { record, members, own } = member;
   const { addresses } = record;
   const changes: RecordChange[] = [];
-  // A former peer that is listed again is called like any member. So the calls end if it is removed later.
+  // A former peer that is listed again is dialed like any member. So the dialing ends if it is removed later.
   const formerPeers = addresses.formerPeers?.filter(
     (url) => !members.some(({ peerUrls }) => peerUrls.includes(url)),
   );
   if (formerPeers?.length !== addresses.formerPeers?.length)
     changes.push({ kind: "set-addresses", addresses: { formerPeers } });
-  const vacated = mayBeClone(addresses) ? stillVacated(member, seen) : [];
+  const vacated = mayBeClone(addresses) ? stillVacated(member, observations) : [];
   if (vacatedUrls({ vacated }).join() !== vacatedUrls(addresses).join())
     changes.push({ kind: "set-addresses", addresses: { vacated } });
   if (own.hasLeader && (record.proposedFailovers !== undefined || record.recovery.state === "following"))

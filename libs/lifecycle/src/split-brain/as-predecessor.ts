@@ -6,19 +6,19 @@ import type { Conflict, Reaction } from "./reaction";
 import { changeFor, hasJudged, outliveOrFence } from "./verdicts";
 
 /** Returns what a running member does about a successor of its cluster. `undefined`: it knows of none. */
-export function reactAsPredecessor(member: RunningMember, seen: Observations): Reaction | undefined {
+export function reactAsPredecessor(member: RunningMember, observations: Observations): Reaction | undefined {
   const { record, lineage: own } = member;
-  const [successor] = seen.successors;
-  const isNewOrder = successor !== undefined && !hasJudged(record, own, successor);
+  const [successor] = observations.successors;
+  const isNewRecovery = successor !== undefined && !hasJudged(record, own, successor);
   const otherSide = fencedBy(record, own.clusterId);
   if (otherSide !== undefined)
-    return isNewOrder ? judgeAtNextStart(member, successor) : stayFenced(member, seen, otherSide);
-  const adopted = adoptPeerVerdict(member, seen);
+    return isNewRecovery ? deferToNextStart(member, successor) : stayFenced(member, observations, otherSide);
+  const adopted = adoptPeerVerdict(member, observations);
   if (adopted !== undefined || successor === undefined) return adopted;
-  return isNewOrder ? judgeNewOrder(member, successor) : serveOn(member, seen, successor);
+  return isNewRecovery ? judgeNewRecovery(member, successor) : keepServing(member, observations, successor);
 }
 
-/** A peer's verdict holds for this member too. The leader may be the one member that doesn't reach the successor. */
+/** Adopts a peer's verdict on a successor, which holds for this member too. The leader may be the one member that doesn't reach the successor. */
 function adoptPeerVerdict(
   member: RunningMember,
   { peers, successors: [successor] }: Observations,
@@ -27,56 +27,56 @@ function adoptPeerVerdict(
   if (peers.fencedBy !== undefined)
     return { changes: [{ kind: "fence", own, otherSide: peers.fencedBy }], restarts: true };
   const recovery = peers.outlived.find(
-    (one) => !own.outlived?.some((known) => known.orderedAt >= one.orderedAt),
+    (candidate) => !own.outlived?.some((known) => known.orderedAt >= candidate.orderedAt),
   );
   return (
     recovery && {
       changes: [{ kind: "outlive", own, recovery }],
-      conflict: successor && outliving(member, successor),
+      conflict: successor && outlivingConflict(member, successor),
     }
   );
 }
 
-function judgeNewOrder(member: RunningMember, successor: Successor): Reaction {
+function judgeNewRecovery(member: RunningMember, successor: Successor): Reaction {
   const { writes, own } = member;
-  const { confirmedUntil, fork } = successor;
-  // Without the time of the order, a leader is the only sign of later writes.
-  const hasServedOn =
-    confirmedUntil === undefined ? own.hasLeader : !writes.isUnused && writes.after > confirmedUntil;
-  if (!hasServedOn) return judgeAtNextStart(member, successor);
+  const { confirmedUntil: lossConfirmedUntil, fork } = successor;
+  // Without the time of the recovery intent, a leader is the only sign of later writes.
+  const hasKeptServing =
+    lossConfirmedUntil === undefined ? own.hasLeader : !writes.isUnused && writes.after > lossConfirmedUntil;
+  if (!hasKeptServing) return deferToNextStart(member, successor);
   const verdict = outliveOrFence(successor, false, fork !== undefined && writes.lacks(fork));
   const changes = [changeFor(verdict, member.lineage, successor)];
-  // Reporting the conflict makes the host review every second, so the next review soon tells the successor.
+  // Reporting the conflict makes the host review every second, so the next review soon notifies the successor.
   return verdict === "fence"
     ? { changes, restarts: true }
-    : { changes, conflict: outliving(member, successor) };
+    : { changes, conflict: outlivingConflict(member, successor) };
 }
 
-/** The next start must find the successor too, or the member would restart for ever. It calls only the addresses in its record. */
-function judgeAtNextStart({ record }: RunningMember, { peerUrl, lineage }: Successor): Reaction {
+/** Restarts the member, so that the start decides about the successor. That start dials only the addresses in the record, so the successor is recorded first. Otherwise the member would restart for ever. */
+function deferToNextStart({ record }: RunningMember, { peerUrl, lineage }: Successor): Reaction {
   if (peerUrl === undefined)
     return { changes: [{ kind: "note-successor", successor: lineage }], restarts: true };
   const { formerPeers = [] } = record.addresses;
   const isKnown = [...(record.identity?.peers ?? []), ...formerPeers].includes(peerUrl);
-  const noting: RecordChange = {
+  const addSuccessorUrl: RecordChange = {
     kind: "set-addresses",
     addresses: { formerPeers: [...formerPeers, peerUrl] },
   };
-  return { changes: isKnown ? [] : [noting], restarts: true };
+  return { changes: isKnown ? [] : [addSuccessorUrl], restarts: true };
 }
 
-/** This cluster has outlived the successor. It serves until the successor cancels, or answers that it is in use. */
-function serveOn(member: RunningMember, seen: Observations, successor: Successor): Reaction {
-  const isUsed = seen.reports.some(
+/** Reacts for a cluster that has outlived its successor. It serves until the successor cancels, or responds that it is in use. */
+function keepServing(member: RunningMember, observations: Observations, successor: Successor): Reaction {
+  const isUsed = observations.reports.some(
     ({ state, from }) => state === "used" && from === successor.order.clusterId,
   );
   if (isUsed) return { changes: [changeFor("fence", member.lineage, successor)], restarts: true };
   const state = member.own.hasLeader ? "outlived" : "leaderless";
-  return { conflict: outliving(member, successor), tells: tell(member, seen, state, successor.order) };
+  return { conflict: outlivingConflict(member, successor), tells: reportToSuccessor(member, observations, state, successor.order) };
 }
 
-function stayFenced(member: RunningMember, seen: Observations, otherSide: OtherSide): Reaction {
-  const [successor] = seen.successors;
+function stayFenced(member: RunningMember, observations: Observations, otherSide: OtherSide): Reaction {
+  const [successor] = observations.successors;
   // A member that a peer has fenced doesn't know the other side's first revision yet.
   const nextRevision =
     successor?.order.clusterId === otherSide.clusterId ? successor.order.nextRevision : undefined;
@@ -84,15 +84,15 @@ function stayFenced(member: RunningMember, seen: Observations, otherSide: OtherS
     return { changes: [{ kind: "fence", own: member.lineage, otherSide: { ...otherSide, nextRevision } }] };
   return {
     conflict: { kind: "fenced", where: successor?.where },
-    tells: tell(member, seen, "fenced", otherSide),
+    tells: reportToSuccessor(member, observations, "fenced", otherSide),
   };
 }
 
-function outliving({ own: { hasLeader } }: RunningMember, { where }: Successor): Conflict {
+function outlivingConflict({ own: { hasLeader } }: RunningMember, { where }: Successor): Conflict {
   return { kind: "outliving", where, hasLeader };
 }
 
-function tell(
+function reportToSuccessor(
   { lineage }: RunningMember,
   { successors }: Observations,
   state: SideReport["state"],

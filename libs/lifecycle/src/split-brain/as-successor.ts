@@ -5,22 +5,22 @@ import { splitBrainIn } from "../record";
 import type { Reaction } from "./reaction";
 import { judgeSuccessor } from "./verdicts";
 
-/** Returns what a running member does about a predecessor that has served on. `undefined`: none says so. */
-export function reactAsSuccessor(member: RunningMember, seen: Observations): Reaction | undefined {
+/** Returns what a running member does about a predecessor that has kept serving, or `undefined` if no predecessor reports that. */
+export function reactAsSuccessor(member: RunningMember, observations: Observations): Reaction | undefined {
   const { record, lineage: own } = member;
-  const predecessor = findPredecessor(member, seen);
+  const predecessor = findPredecessor(member, observations);
   if (predecessor === undefined)
     return record.splitBrain.state === "none" ? undefined : { changes: [{ kind: "end-split-brain" }] };
-  const isUnused = knowsNoWrite(member) && seen.peers.areUnused;
+  const isUnused = knowsNoWrite(member) && observations.peers.areUnused;
   if (judgeSuccessor(predecessor, isUnused) === "cancel")
     return { changes: [{ kind: "check-cancellation", predecessorUrls: predecessor.urls }], restarts: true };
   const { clusterId } = own;
   const otherSide = { clusterId: predecessor.from, orderedAt: 0 };
-  const isNoted = splitBrainIn(record, clusterId)?.otherSide.clusterId === otherSide.clusterId;
+  const isRecorded = splitBrainIn(record, clusterId)?.otherSide.clusterId === otherSide.clusterId;
   return {
-    changes: isNoted ? [] : [{ kind: "serve-in-split-brain", clusterId, otherSide }],
+    changes: isRecorded ? [] : [{ kind: "serve-in-split-brain", clusterId, otherSide }],
     conflict: { kind: "serving", where: predecessor.where },
-    tells: answer(member, predecessor, isUnused),
+    tells: reportToPredecessor(member, predecessor, isUnused),
   };
 }
 
@@ -29,19 +29,19 @@ export function knowsNoWrite({ writes, record }: Pick<RunningMember, "writes" | 
   return writes.isUnused && record.cancellation.state !== "ruled-out";
 }
 
-/** A report about an earlier order is out of date: `quorate recover --keep` has given those writes up since. */
+/** Returns the current report of a predecessor. A report about an earlier recovery intent is out of date: `quorate recover --keep` has given those writes up since. */
 function findPredecessor({ lineage }: RunningMember, { reports }: Observations): HeardReport | undefined {
   if (lineage.ancestors.length === 0) return undefined;
-  const current = reports.filter((one) => one.state !== "used" && one.orderedAt >= orderedAt(lineage));
+  const current = reports.filter((report) => report.state !== "used" && report.orderedAt >= orderedAt(lineage));
   return current.find(({ state }) => state === "outlived") ?? current[0];
 }
 
-/** The response "used" fences the predecessor. It also tells peers that have joined later, and get no report, that they may stay ready. */
-function answer({ lineage }: RunningMember, predecessor: HeardReport, isUnused: boolean): Reaction["tells"] {
+/** Returns the report "used", which fences the predecessor. It also tells peers that have joined later, and get no report from the predecessor, that they may stay ready. */
+function reportToPredecessor({ lineage }: RunningMember, predecessor: HeardReport, isUnused: boolean): Reaction["tells"] {
   const report = { state: "used", from: lineage.clusterId, about: predecessor.from, orderedAt: 0 } as const;
   if (!isUnused) return { report, urls: predecessor.urls };
   // An unused cluster must not fence its predecessor. So it puts the response only into its leader notices, for its peers. Even that is left
   // out if the predecessor gets those notices too, or still serves.
-  const tellsPeers = predecessor.state !== "outlived" && !predecessor.readsNotices;
-  return tellsPeers ? { report, urls: [] } : undefined;
+  const notifiesPeers = predecessor.state !== "outlived" && !predecessor.readsNotices;
+  return notifiesPeers ? { report, urls: [] } : undefined;
 }

@@ -1,4 +1,4 @@
-// Raft is stopped at a start, so no write can arrive between the verdict and its effect. So only a start gives way to another cluster.
+// Raft is stopped at a start, so no write can arrive between the verdict and its effect. That is why only a starting member yields to another cluster.
 import { compareWithCluster, recoveryIdOf, type Lineage } from "@quorate/lineage";
 import type { Answers, Facts } from "../facts";
 import { lookForSuccessors, type Successor } from "../observations";
@@ -17,11 +17,15 @@ import {
 import { ask, write, type Step } from "../step";
 import { changeFor, hasJudged, judgePredecessor, mayHaveGoneBack } from "./verdicts";
 
-/** Looks for a cluster that has replaced this member's. @returns `undefined` if the member goes on with its data. */
-export function meetSuccessorAtStart(facts: Facts, identity: Identity): Step | undefined {
-  const { record } = facts.folder;
+/**
+ * Checks for a cluster that has replaced this member's, and decides what the member does about it.
+ *
+ * @returns `undefined` if the member goes on with its data.
+ */
+export function meetSuccessorAtStart(input: Facts, identity: Identity): Step | undefined {
+  const { record } = input.folder;
   const own = lineageOf(record, identity.clusterId);
-  const successors = lookForSuccessors(facts, identity);
+  const successors = lookForSuccessors(input, identity);
   if ("about" in successors) return ask(successors);
   const [successor] = successors;
   if (successor === undefined) return undefined;
@@ -29,10 +33,10 @@ export function meetSuccessorAtStart(facts: Facts, identity: Identity): Step | u
   if (hasJudged(record, own, successor))
     return record.notedSuccessor === undefined ? undefined : write({ ...record, notedSuccessor: undefined });
 
-  const { ownData } = facts.heard;
+  const { ownData } = input.heard;
   const { fork } = successor;
-  const isMeasured = ownData === "unreadable" || ownData?.fork?.index === fork?.index;
-  if (ownData === undefined || !isMeasured) return ask({ about: "ownData", fromIndex: undefined, fork });
+  const isReadForFork = ownData === "unreadable" || ownData?.fork?.index === fork?.index;
+  if (ownData === undefined || !isReadForFork) return ask({ about: "ownData", fromIndex: undefined, fork });
   const data = ownData === "unreadable" || retirementIn(record, own.clusterId) ? undefined : ownData;
   const urls = successors.flatMap(({ peerUrl }) => peerUrl ?? []);
   const verdict = judgePredecessor(
@@ -49,7 +53,7 @@ export function meetSuccessorAtStart(facts: Facts, identity: Identity): Step | u
       );
     }
     case "retire":
-      return write(retire(record, own, urls, writesBeyond(successor, own, ownData)));
+      return write(retire(record, own, urls, findExtraWrites(successor, own, ownData)));
     case "outlive":
     case "fence":
       return write(applyChange(record, changeFor(verdict, own, successor)));
@@ -58,11 +62,11 @@ export function meetSuccessorAtStart(facts: Facts, identity: Identity): Step | u
 
 /** Finishes the verdict "cancel": the member goes back to the predecessor, unless its log has a client's write after all. */
 export function checkCancellation(
-  { folder: { record }, heard }: Facts,
+  { folder: { record }, heard: responses }: Facts,
   { clusterId }: Identity,
 ): Step | undefined {
   const { cancellation } = record;
-  const { ownData } = heard;
+  const { ownData } = responses;
   if (cancellation.state !== "checking") return undefined;
   if (ownData === undefined) return ask({ about: "ownData", fromIndex: undefined });
   if (ownData === "unreadable" || !ownData.isUnused)
@@ -79,20 +83,20 @@ function retire(
   record: MemberRecord,
   { clusterId }: Lineage,
   rejoin: readonly string[],
-  found: ExtraWrites | undefined,
+  extraWrites: ExtraWrites | undefined,
 ): MemberRecord {
   // Writes that an earlier cluster lacked are missing in its successor too.
   const earlier = record.retirement.state === "none" ? undefined : record.retirement.extraWrites;
   return {
     ...withAddresses(record, { rejoin }),
-    retirement: { state: "replaced", clusterId, extraWrites: earlier ?? found },
+    retirement: { state: "replaced", clusterId, extraWrites: earlier ?? extraWrites },
   };
 }
 
 /** Returns the writes that the data may have, and the successor lacks. */
-function writesBeyond(successor: Successor, own: Lineage, data: Answers["ownData"]): ExtraWrites | undefined {
+function findExtraWrites(successor: Successor, own: Lineage, data: Answers["ownData"]): ExtraWrites | undefined {
   if (data === "unreadable" || mayHaveGoneBack(data, successor)) return extraWritesIn(data);
   const { fork } = successor;
-  const hasMore = compareWithCluster({ lineage: own, ...data }, successor.lineage) === "diverged";
-  return hasMore ? extraWritesIn(data, fork && fork.revision + 1) : undefined;
+  const isDiverged = compareWithCluster({ lineage: own, ...data }, successor.lineage) === "diverged";
+  return isDiverged ? extraWritesIn(data, fork && fork.revision + 1) : undefined;
 }

@@ -1,21 +1,21 @@
 /**
  * Decides what happens when a cluster, the *predecessor*, meets the *successor* that a recovery has put in its place.
  *
- * The obvious rule is that the predecessor gives way. But the operator has confirmed only the loss of its writes up to the order. It may
- * have served on since, while nobody has ever used the successor. So the rule goes by the writes of both:
+ * The obvious rule is that the predecessor yields. But the operator has confirmed only the loss of its writes up to the recovery intent. It may
+ * have kept serving since, while nobody has ever used the successor. So the rule goes by the writes of both:
  *
  * | the predecessor              | the successor               | the predecessor's members | the successor's members |
  * | ---------------------------- | --------------------------- | ------------------------- | ----------------------- |
- * | has no write since the order | any                         | follow, or retire         | serve                   |
- * | has served on                | has taken no client's write | outlive it                | cancel, and go back     |
+ * | has no write since then      | any                         | follow, or retire         | serve                   |
+ * | has kept serving             | has taken no client's write | outlive it                | cancel, and go back     |
  * | the same, but has no leader  | has taken no client's write | wait for a leader         | serve in a split brain  |
- * | has served on                | has taken writes            | are fenced                | serve in a split brain  |
+ * | has kept serving             | has taken writes            | are fenced                | serve in a split brain  |
  *
  * The two clusters can't agree on anything, and each member may be alone when they meet. So no member decides for its cluster. It gives up
  * only its own data, and only after it has stopped and found no write in them whose loss is unconfirmed. Whoever has such a write keeps it
  * in place, and says so in a `SideReport`. A lost report delays the end, but loses nothing.
  *
- * Only clocks can tell the writes after an order from those before it. If the predecessor's clock is behind, its writes of that many
+ * Only clocks can tell the writes after a recovery intent from those before it. If the predecessor's clock is behind, its writes of that many
  * seconds count as confirmed. They are quarantined and reported, like all writes that the successor lacks.
  */
 import { compareLogEnds, hasOutlived, passesFork, type Lineage } from "@quorate/lineage";
@@ -26,9 +26,9 @@ import { fencedBy, type MemberRecord, type RecordChange } from "../record";
 export type PredecessorVerdict =
   /** The member keeps its log and its id, and goes on in the successor. */
   | "follow"
-  /** Its data will be quarantined, and it joins the successor under a new id. */
+  /** The member's data will be quarantined, and it joins the successor under a new id. */
   | "retire"
-  /** It serves on, and tells the successor to cancel. If that has taken writes, its response fences this side. */
+  /** The member keeps serving, and asks the successor to cancel. If the successor has taken writes, its response fences this side. */
   | "outlive"
   | "fence";
 
@@ -36,24 +36,24 @@ export type SuccessorVerdict = "cancel" | "serve-in-split-brain";
 
 /** What a stopped member of the predecessor knows about itself. */
 export interface Predecessor {
-  /** `undefined`: the data are unreadable, or retired already. */
+  /** The member's data. `undefined` if they are unreadable, or retired already. */
   readonly data: OwnData | undefined;
   readonly isFenced: boolean;
 }
 
 export function judgePredecessor({ data, isFenced }: Predecessor, successor: Successor): PredecessorVerdict {
   if (data === undefined) return "retire";
-  if (hasServedOn(data, successor)) return outliveOrFence(successor, isFenced, data.lacksFork === true);
+  if (hasKeptServing(data, successor)) return outliveOrFence(successor, isFenced, data.lacksFork === true);
   const isPrefixOfSuccessor =
     successor.continuesLog && !passesFork(data, successor) && !mayHaveGoneBack(data, successor);
   return isPrefixOfSuccessor ? "follow" : "retire";
 }
 
 /**
- * Judges a member of the predecessor that has served on. Cancelling the successor must lose nothing, so the predecessor must have all data
+ * Judges a member of the predecessor that has kept serving. Cancelling the successor must lose nothing, so the predecessor must have all data
  * that the successor began with. It lacks some if it runs on older disks, or if the successor was made from a later cluster.
  *
- * @param isFenced Then the member knows that a successor is in use.
+ * @param isFenced True if the member is fenced already, and so knows that a successor is in use.
  */
 export function outliveOrFence(
   { beganWith }: Successor,
@@ -64,30 +64,34 @@ export function outliveOrFence(
   return hasSuccessorData && !isFenced ? "outlive" : "fence";
 }
 
-/** Judges a running member of the successor. @param isUnused Neither it nor any peer knows of a client's write. */
+/**
+ * Decides what a running member of the successor does.
+ *
+ * @param isUnused True if neither this member nor any peer knows of a client write.
+ */
 export function judgeSuccessor(predecessor: HeardReport, isUnused: boolean): SuccessorVerdict {
   const canGoBack = predecessor.state === "outlived" && predecessor.canBeJoined;
   return isUnused && canGoBack ? "cancel" : "serve-in-split-brain";
 }
 
-/** Whether a member has judged its writes against the successor's last order already. */
+/** Whether a member has judged its writes against the successor's last recovery intent already. */
 export function hasJudged(record: MemberRecord, own: Lineage, successor: Successor): boolean {
   const otherSide = fencedBy(record, own.clusterId);
   return hasOutlived(otherSide === undefined ? own : { outlived: [otherSide] }, successor.lineage);
 }
 
-export function changeFor(verdict: "outlive" | "fence", own: Lineage, { order }: Successor): RecordChange {
+export function changeFor(verdict: "outlive" | "fence", own: Lineage, { order: recovery }: Successor): RecordChange {
   return verdict === "fence"
-    ? { kind: "fence", own, otherSide: order }
-    : { kind: "outlive", own, recovery: { clusterId: order.clusterId, orderedAt: order.orderedAt } };
+    ? { kind: "fence", own, otherSide: recovery }
+    : { kind: "outlive", own, recovery: { clusterId: recovery.clusterId, orderedAt: recovery.orderedAt } };
 }
 
 /** Whether the log has a client's write whose loss nobody has confirmed. */
-function hasServedOn(
-  { isUnused, wroteAt = -Infinity }: OwnData,
-  { confirmedUntil = Infinity }: Successor,
+function hasKeptServing(
+  { isUnused, wroteAt: lastWriteAt = -Infinity }: OwnData,
+  { confirmedUntil: lossConfirmedUntil = Infinity }: Successor,
 ): boolean {
-  return !isUnused && wroteAt > confirmedUntil;
+  return !isUnused && lastWriteAt > lossConfirmedUntil;
 }
 
 /**
@@ -95,8 +99,8 @@ function hasServedOn(
  * that the fork has passed. A member that only lags looks the same, so this is a reason to report its data, but not to keep them in use.
  */
 export function mayHaveGoneBack(
-  { last, ledAt = 0 }: OwnData,
-  { fork, confirmedUntil = Infinity }: Successor,
+  { last, ledAt: lastSawLeaderAt = 0 }: OwnData,
+  { fork, confirmedUntil: lossConfirmedUntil = Infinity }: Successor,
 ): boolean {
-  return fork !== undefined && compareLogEnds(last, fork) < 0 && ledAt > confirmedUntil;
+  return fork !== undefined && compareLogEnds(last, fork) < 0 && lastSawLeaderAt > lossConfirmedUntil;
 }

@@ -4,23 +4,23 @@ import { checkTransitions, retirementIn, statesOf } from "../record";
 import type { Run, Step } from "../step";
 import { identityOf } from "./identity";
 
-/** The rules that every step obeys, whichever branch of `decide` has chosen it. A broken one could lose an acknowledged write. */
-export function checkStep(facts: Facts, step: Step): void {
-  const { folder, heard } = facts;
+/** Asserts the rules that every step obeys, whichever branch of `decide` has chosen it. Breaking one could lose an acknowledged write. */
+export function checkStep(input: Facts, step: Step): void {
+  const { folder, heard: responses } = input;
   const { contents, record } = folder;
   if (step.kind === "run") checkRun(folder, step);
   if ((step.kind === "write" || step.kind === "refuse") && step.record !== undefined) {
-    const clusterId = identityOf(facts)?.clusterId;
+    const clusterId = identityOf(input)?.clusterId;
     checkTransitions(statesOf(record, clusterId), statesOf(step.record, clusterId), step.record);
   }
   if (step.kind === "quarantine" && step.part === "data" && contents === "member")
     invariant(
-      heard.dryRun?.kind === "granted",
+      responses.dryRun?.kind === "granted",
       "a log is quarantined only if the leader would admit its member again",
     );
   if (step.kind === "quarantine" && step.part === "member")
     invariant(
-      record.retirement.state === "replaced" && heard.dryRun?.kind === "granted",
+      record.retirement.state === "replaced" && responses.dryRun?.kind === "granted",
       "a whole member is quarantined only for a recovered cluster that would admit it",
     );
 }

@@ -5,16 +5,20 @@ import type { Facts } from "../facts";
 import { lineageOf, retirementIn, withAddresses, type Identity } from "../record";
 import { ask, refuse, write, type Step } from "../step";
 
-/** @returns `undefined` if the flag isn't given, or has no effect. */
-export function force(facts: Facts, identity: Identity): Step | undefined {
-  const { flags, folder } = facts;
-  if (!flags.forceNewCluster || folder.contents !== "member" || isLeftOver(facts, identity)) return undefined;
+/**
+ * Returns the next step of `--force-new-cluster`.
+ *
+ * @returns `undefined` if the flag isn't given, or has no effect.
+ */
+export function force(input: Facts, identity: Identity): Step | undefined {
+  const { flags, folder } = input;
+  if (!flags.forceNewCluster || folder.contents !== "member" || isLeftOver(input, identity)) return undefined;
   if (folder.corruption !== undefined)
     return refuse({ kind: "force-needs-whole-data", explanation: folder.corruption.explanation });
-  if (flags.givenIds !== undefined) return forceToGivenId(facts, identity);
+  if (flags.givenIds !== undefined) return forceToExplicitId(input, identity);
   // Forcing takes two steps, so that the new cluster id is in the record before the raft-node writes it into the log.
   const clusterId = pendingClusterId(identity);
-  if (clusterId === undefined) return drawClusterId(facts, identity);
+  if (clusterId === undefined) return storeNewClusterId(input, identity);
   const token = flags.givenCluster;
   const forced = {
     ...identity,
@@ -25,11 +29,11 @@ export function force(facts: Facts, identity: Identity): Step | undefined {
   };
   const lineage = lineageOf(folder.record, clusterId);
   return (
-    connectAsForced(facts, forced) ?? { kind: "run", identity: forced, lineage, data: "force", warnings: [] }
+    connectAsForced(input, forced) ?? { kind: "run", identity: forced, lineage, data: "force", warnings: [] }
   );
 }
 
-/** Returns the id that the first step has drawn, until the member runs under it. */
+/** Returns the cluster id that the first step has generated, until the member runs under it. */
 function pendingClusterId({ forced, clusterId }: Identity): bigint | undefined {
   return forced?.clusterId === clusterId ? undefined : forced?.clusterId;
 }
@@ -48,26 +52,26 @@ function isLeftOver({ flags, folder: { record } }: Facts, identity: Identity): b
   return isReplaced || retirementIn(record, clusterId) !== undefined;
 }
 
-/** The raft-node gets the new id by a flag, and its log knows whether the work is done. */
-function forceToGivenId({ folder, drawn }: Facts, identity: Identity): Step {
+/** Forces a new cluster whose id comes from `--cluster-id`. The raft-node's log shows whether that is done already. */
+function forceToExplicitId({ folder, drawn: randomIds }: Facts, identity: Identity): Step {
   const { clusterId, memberId } = identity;
-  // If the flags stay and an older disk comes back, it is forced to the same cluster id again. A random mark tells the two clusters apart.
-  const mark = lineageMarkOf(new Map([[memberId, drawn.directoryId]]));
-  const isDue = (folder.anchor?.clusterId ?? clusterId) !== clusterId;
-  const lineage = isDue ? { clusterId, mark, ancestors: [] } : lineageOf(folder.record, clusterId);
+  // If the flags stay and an older disk comes back, it is forced to the same cluster id again. A random lineage mark tells the two clusters apart.
+  const mark = lineageMarkOf(new Map([[memberId, randomIds.directoryId]]));
+  const isPending = (folder.anchor?.clusterId ?? clusterId) !== clusterId;
+  const lineage = isPending ? { clusterId, mark, ancestors: [] } : lineageOf(folder.record, clusterId);
   return { kind: "run", identity, lineage, data: "force", warnings: [] };
 }
 
-/** The former cluster doesn't become an ancestor. Nobody has told its members to give way, so they may live on. */
-function drawClusterId(
-  { flags, folder: { record }, heard: { voters }, drawn }: Facts,
+/** Stores a random id for the forced cluster. The former cluster doesn't become an ancestor: nobody has told its members to yield, so they may keep running. */
+function storeNewClusterId(
+  { flags, folder: { record }, heard: { voters }, drawn: randomIds }: Facts,
   identity: Identity,
 ): Step {
   const token = flags.givenCluster;
   const keepsName = (token ?? identity.cluster) === identity.cluster;
   if (keepsName && voters === undefined) return ask({ about: "voters" });
   const forcedFrom = keepsName ? { clusterId: identity.clusterId, voters: voters! } : undefined;
-  const clusterId = keepsName ? drawn.clusterId.separated : drawn.clusterId.renamed;
+  const clusterId = keepsName ? randomIds.clusterId.separated : randomIds.clusterId.renamed;
   return write({
     ...withAddresses(record, { formerPeers: [], forcedFrom }),
     identity: { ...identity, forced: { clusterId, token } },

@@ -2,32 +2,29 @@ import type { Facts } from "../facts";
 import { admittedIdOf, type Identity } from "../record";
 import { ask, write, type Step } from "../step";
 
-/**
- * Returns who this member is, which its record says. Ids in the flags of a raft-node count instead, and are checked when its data are
- * opened. Only an id that the leader has granted overrides the flag.
- */
+/** Returns the member's identity from its record. Ids in the flags of a raft-node count instead, and are checked when its data are opened. Only an id that the leader has granted overrides the flag. */
 export function identityOf({ flags, folder: { record } }: Facts): Identity | undefined {
-  const { givenIds, name, cluster } = flags;
-  if (givenIds === undefined) return record.identity;
-  const given = { ...givenIds, name, cluster, hasRun: true, peers: [] };
+  const { givenIds: explicitIds, name, cluster } = flags;
+  if (explicitIds === undefined) return record.identity;
+  const fromFlags = { ...explicitIds, name, cluster, hasRun: true, peers: [] };
   const admittedId = admittedIdOf(record.membership);
-  if (admittedId !== undefined) return { ...given, memberId: admittedId, origin: "joined" };
-  return { ...given, origin: flags.whenEmpty === "added" ? "joined" : "founder" };
+  if (admittedId !== undefined) return { ...fromFlags, memberId: admittedId, origin: "joined" };
+  return { ...fromFlags, origin: flags.whenEmpty === "added" ? "joined" : "founder" };
 }
 
 /**
  * Copies the ids of a separate raft-node from its Raft log into its record. The record may lack them, or have old ones, after a restore or
  * after a run with `--member-id`. If the log can't be read, the ids come from the anchor file.
  */
-export function adoptIdsOfData(facts: Facts): Step | undefined {
-  const { flags, folder } = facts;
-  const { log } = facts.heard;
+export function adoptIdsOfData(input: Facts): Step | undefined {
+  const { flags, folder } = input;
+  const { log } = input.heard;
   const { anchor, record, contents, corruption } = folder;
-  const anchored = anchor && { ...anchor, cluster: flags.cluster };
-  if (!flags.isSeparateNode || flags.givenIds !== undefined || isInRecord(anchored, facts)) return undefined;
+  const anchorIds = anchor && { ...anchor, cluster: flags.cluster };
+  if (!flags.isSeparateNode || flags.givenIds !== undefined || isInRecord(anchorIds, input)) return undefined;
   if (log === undefined && contents === "member" && corruption?.part !== "log") return ask({ about: "log" });
-  const owner = typeof log === "object" ? log : anchored;
-  if (owner === undefined || isInRecord(owner, facts)) return undefined;
+  const owner = typeof log === "object" ? log : anchorIds;
+  if (owner === undefined || isInRecord(owner, input)) return undefined;
   const { memberId, clusterId, cluster } = owner;
   const origin = flags.founders.some(({ id }) => id === memberId) ? "founder" : "joined";
   return write({

@@ -6,44 +6,44 @@ import { hasLeftFormerId, joinAsAdded, joinUnderNewId, needsNewId, takeRestoredP
 import { refuse, type Step } from "../step";
 
 /** Decides for a directory in which no member has run. */
-export function decideWithoutData(facts: Facts): Step {
-  const { givenIds, whenEmpty, autoHeal } = facts.flags;
-  const { identity, agreement } = facts.folder.record;
-  const mistake = findMistake(facts);
-  if (mistake !== undefined) return refuse(mistake);
-  const search = findCluster(facts);
-  if (search !== undefined) return search;
-  const isFirstStartRepeated = agreement !== undefined || identity?.memberId === (givenIds?.memberId ?? 0n);
+export function decideWithoutData(input: Facts): Step {
+  const { givenIds: explicitIds, whenEmpty, autoHeal } = input.flags;
+  const { identity, agreement } = input.folder.record;
+  const flagConflict = findFlagConflict(input);
+  if (flagConflict !== undefined) return refuse(flagConflict);
+  const searchStep = findCluster(input);
+  if (searchStep !== undefined) return searchStep;
+  const isFirstStartRepeated = agreement !== undefined || identity?.memberId === (explicitIds?.memberId ?? 0n);
   const hasLostData = whenEmpty === "lost" && !isFirstStartRepeated;
-  if (needsNewId(facts) || (hasLostData && autoHeal))
+  if (needsNewId(input) || (hasLostData && autoHeal))
     return (
-      (isUnused(facts) ? takeRestoredPlace(facts, givenIds?.memberId) : undefined) ?? joinUnderNewId(facts)
+      (wasNeverMember(input) ? takeRestoredPlace(input, explicitIds?.memberId) : undefined) ?? joinUnderNewId(input)
     );
-  return whenEmpty === "added" || identity?.origin === "joined" ? joinAsAdded(facts) : bootstrap(facts);
+  return whenEmpty === "added" || identity?.origin === "joined" ? joinAsAdded(input) : bootstrap(input);
 }
 
-/** Whether this directory has never had a place in a cluster. It may have asked for one. */
-function isUnused({ folder: { hasQuarantined, record } }: Facts): boolean {
+/** Whether this directory has never belonged to a member of a cluster. It may have requested admission. */
+function wasNeverMember({ folder: { hasQuarantined, record } }: Facts): boolean {
   return (
     hasQuarantined !== true && record.addresses.rejoin === undefined && record.membership.state !== "admitted"
   );
 }
 
 /** Finds flags that don't fit an empty directory. */
-function findMistake(facts: Facts): RefusalReason | undefined {
-  const { flags, folder } = facts;
-  const { givenIds, whenEmpty } = flags;
+function findFlagConflict(input: Facts): RefusalReason | undefined {
+  const { flags, folder } = input;
+  const { givenIds: explicitIds, whenEmpty } = flags;
   const { identity, directoryId } = folder.record;
-  const isJoining = needsNewId(facts);
-  if (flags.forceNewCluster && !isJoining && (givenIds !== undefined || whenEmpty === "found"))
+  const isJoining = needsNewId(input);
+  if (flags.forceNewCluster && !isJoining && (explicitIds !== undefined || whenEmpty === "found"))
     return { kind: "force-needs-data" };
   // The files may be the directory of `quorate member`, which a raft-node with `--join` would replace as if its data were lost.
   const mayHaveOtherFiles = flags.isSeparateNode
-    ? hasLeftFormerId(facts)
+    ? hasLeftFormerId(input)
     : isJoining || whenEmpty === "found";
   if (folder.contents === "other-files" && !mayHaveOtherFiles) return { kind: "other-files" };
   // An initial member's id depends on the token, and the other initial members may know it already.
-  if (givenIds === undefined && identity?.origin === "founder" && identity.cluster !== flags.cluster)
+  if (explicitIds === undefined && identity?.origin === "founder" && identity.cluster !== flags.cluster)
     return { kind: "other-cluster-name", stored: identity.cluster };
   if (whenEmpty === "lost" && !isJoining && !flags.autoHeal && directoryId === undefined)
     return { kind: "empty-but-existing" };

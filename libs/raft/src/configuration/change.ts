@@ -20,7 +20,7 @@ export type ConfigurationChange =
   /** A voter that loses its vote becomes a learner if it is among `staying`, and is removed otherwise. */
   | { readonly kind: "leave-joint"; readonly staying?: readonly MemberId[] };
 
-/** The step that adds a new member in each role. */
+/** The kind of change that adds a new member, by role. */
 export const ADDING = { voter: "add-voter", learner: "add-learner" } as const satisfies ByRole<
   ConfigurationChange["kind"]
 >;
@@ -32,7 +32,7 @@ export type ConfigurationError =
   | "member-exists"
   | "member-not-found"
   | "not-a-learner"
-  /** The object belongs to the current voters. A half of the new ones must not inherit its claim. */
+  /** The witness object belongs to the current voters. A half of the new ones must not inherit its claim. */
   | "object-in-use"
   /** Without a voter, the cluster could never commit anything again. */
   | "no-voters-left";
@@ -47,30 +47,28 @@ export function isJoint(configuration: Configuration): boolean {
 }
 
 /**
- * Returns the configuration after `change`. It is the same on every member, keeps the order of the lists, and an error
- * leaves the configuration as it was.
+ * Returns the configuration after `change`. The result is the same on every member and keeps the order of the lists. An error leaves the configuration as it was.
  *
- * @param object A new object of the witness, for the voters after the change. Without one, new voters have no witness. A "switch" to the
- *   same voters only sets, renews or removes the object.
+ * @param witnessKey The key of a new witness object, for the voters after the change. Without one, new voters have no witness. A "switch" to the same voters only sets, renews or removes the witness object.
  */
 export function changeConfiguration(
   configuration: Configuration,
   change: ConfigurationChange,
-  object?: string,
+  witnessKey?: string,
 ): ChangeResult {
   const result = changeMembers(configuration, change);
   if (!result.ok) return result;
-  const { incoming, incomingObject: oldObject } = configuration;
+  const { incoming, incomingObject: oldWitnessKey } = configuration;
   const next = result.configuration;
-  if (!isJoint(next) && difference(incoming, next.incoming) === 0) return withObjects(next, oldObject);
-  const newObject = next.incoming.length % 2 === 0 ? object : undefined;
-  if (oldObject === undefined && newObject === undefined) return result;
-  if (oldObject === newObject) return refused("object-in-use");
+  if (!isJoint(next) && countDifferences(incoming, next.incoming) === 0) return withWitnessKeys(next, oldWitnessKey);
+  const newWitnessKey = next.incoming.length % 2 === 0 ? witnessKey : undefined;
+  if (oldWitnessKey === undefined && newWitnessKey === undefined) return result;
+  if (oldWitnessKey === newWitnessKey) return failure("object-in-use");
   // A half need not overlap with the quorums of another set, even if the sets differ by one voter or by none.
-  return withObjects({ ...next, outgoing: incoming }, newObject, oldObject);
+  return withWitnessKeys({ ...next, outgoing: incoming }, newWitnessKey, oldWitnessKey);
 }
 
-function withObjects(members: Configuration, incomingObject?: string, outgoingObject?: string): ChangeResult {
+function withWitnessKeys(members: Configuration, incomingObject?: string, outgoingObject?: string): ChangeResult {
   return { ok: true, configuration: { ...members, ...objectsOf({ incomingObject, outgoingObject }) } };
 }
 
@@ -78,42 +76,42 @@ function changeMembers(configuration: Configuration, change: ConfigurationChange
   const { incoming, outgoing, learners } = configuration;
   if (change.kind === "leave-joint") {
     const demoted = outgoing.filter((id) => !incoming.includes(id) && change.staying?.includes(id));
-    return isJoint(configuration) ? changed(incoming, [], [...learners, ...demoted]) : refused("not-joint");
+    return isJoint(configuration) ? success(incoming, [], [...learners, ...demoted]) : failure("not-joint");
   }
-  if (isJoint(configuration)) return refused("joint");
-  if (change.kind === "switch") return switched(configuration, change.voters);
+  if (isJoint(configuration)) return failure("joint");
+  if (change.kind === "switch") return switchVoters(configuration, change.voters);
   const { member } = change;
   const isVoter = incoming.includes(member);
   const isLearner = learners.includes(member);
   switch (change.kind) {
     case "add-learner":
       return isVoter || isLearner
-        ? refused("member-exists")
-        : changed(incoming, outgoing, [...learners, member]);
+        ? failure("member-exists")
+        : success(incoming, outgoing, [...learners, member]);
     case "add-voter":
       return isVoter || isLearner
-        ? refused("member-exists")
-        : changed([...incoming, member], outgoing, learners);
+        ? failure("member-exists")
+        : success([...incoming, member], outgoing, learners);
     case "promote":
-      if (isVoter) return refused("not-a-learner");
-      if (!isLearner) return refused("member-not-found");
-      return changed([...incoming, member], outgoing, without(learners, member));
+      if (isVoter) return failure("not-a-learner");
+      if (!isLearner) return failure("member-not-found");
+      return success([...incoming, member], outgoing, without(learners, member));
     case "remove":
-      if (!isVoter && !isLearner) return refused("member-not-found");
-      if (isVoter && incoming.length === 1) return refused("no-voters-left");
-      return changed(without(incoming, member), outgoing, without(learners, member));
+      if (!isVoter && !isLearner) return failure("member-not-found");
+      if (isVoter && incoming.length === 1) return failure("no-voters-left");
+      return success(without(incoming, member), outgoing, without(learners, member));
     case "replace":
-      if (!isVoter) return refused("member-not-found");
-      if (incoming.includes(change.by)) return refused("member-exists");
-      return changed([...without(incoming, member), change.by], incoming, without(learners, change.by));
+      if (!isVoter) return failure("member-not-found");
+      if (incoming.includes(change.by)) return failure("member-exists");
+      return success([...without(incoming, member), change.by], incoming, without(learners, change.by));
   }
 }
 
-function switched({ incoming, learners }: Configuration, voters: readonly MemberId[]): ChangeResult {
-  if (voters.length === 0) return refused("no-voters-left");
+function switchVoters({ incoming, learners }: Configuration, voters: readonly MemberId[]): ChangeResult {
+  if (voters.length === 0) return failure("no-voters-left");
   if (!voters.every((id) => incoming.includes(id) || learners.includes(id)))
-    return refused("member-not-found");
-  return changed(
+    return failure("member-not-found");
+  return success(
     [...new Set(voters)],
     incoming,
     learners.filter((id) => !voters.includes(id)),
@@ -126,18 +124,18 @@ function switched({ incoming, learners }: Configuration, voters: readonly Member
  */
 export function isSafeStep(from: Configuration, to: Configuration): boolean {
   if (!isJoint(from) && isJoint(to))
-    return difference(from.incoming, to.outgoing) === 0 && from.incomingObject === to.outgoingObject;
+    return countDifferences(from.incoming, to.outgoing) === 0 && from.incomingObject === to.outgoingObject;
   if (from.incomingObject !== to.incomingObject) return false;
-  if (!isJoint(from) && from.incomingObject === undefined) return difference(from.incoming, to.incoming) <= 1;
-  return difference(from.incoming, to.incoming) === 0 && (!isJoint(to) || sameOutgoing(from, to));
+  if (!isJoint(from) && from.incomingObject === undefined) return countDifferences(from.incoming, to.incoming) <= 1;
+  return countDifferences(from.incoming, to.incoming) === 0 && (!isJoint(to) || sameOutgoing(from, to));
 }
 
 function sameOutgoing(from: Configuration, to: Configuration): boolean {
-  return difference(from.outgoing, to.outgoing) === 0 && from.outgoingObject === to.outgoingObject;
+  return countDifferences(from.outgoing, to.outgoing) === 0 && from.outgoingObject === to.outgoingObject;
 }
 
 /** Counts the members that are in only one of the lists. */
-function difference(a: readonly MemberId[], b: readonly MemberId[]): number {
+function countDifferences(a: readonly MemberId[], b: readonly MemberId[]): number {
   return a.filter((id) => !b.includes(id)).length + b.filter((id) => !a.includes(id)).length;
 }
 
@@ -145,7 +143,7 @@ function without(list: readonly MemberId[], member: MemberId): MemberId[] {
   return list.filter((id) => id !== member);
 }
 
-function changed(
+function success(
   incoming: readonly MemberId[],
   outgoing: readonly MemberId[],
   learners: readonly MemberId[],
@@ -153,6 +151,6 @@ function changed(
   return { ok: true, configuration: { incoming, outgoing, learners } };
 }
 
-function refused(error: ConfigurationError): ChangeResult {
+function failure(error: ConfigurationError): ChangeResult {
   return { ok: false, error };
 }

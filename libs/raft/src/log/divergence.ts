@@ -5,12 +5,12 @@
  * somebody restores an older image of B's disk. B has forgotten the entry, and helps to elect C, which never had it. C writes another entry
  * 7 and sends it to A.
  *
- * Raft's usual answer to a conflict is that the follower cuts its log and takes the leader's entries. Here that would destroy the only copy
+ * Raft's usual remedy to a conflict is that the follower cuts its log and takes the leader's entries. Here that would destroy the only copy
  * of an acknowledged write, and A may have applied the old entry already. So a follower checks each append against the committed part of
  * its log, and throws a {@link DivergedError} at a conflict. The error has its own class so that the raft-node can tell it from a bug: the
  * member then retires its data, and keeps them for the operator.
  *
- * That is the last resort. It is better if C is not elected at all, so {@link Contradiction} gives the other members time to elect one of
+ * That is the last resort. It is better if C is not elected at all, so {@link StaleCandidateGuard} gives the other members time to elect one of
  * themselves.
  *
  * The check is incomplete for compacted entries, whose terms are gone. A conflict that it misses is left to the comparison of hashes
@@ -25,9 +25,9 @@ export class DivergedError extends InvariantError {
   /** @param fromIndex The first entry that differs. `undefined`: only a later one is known to differ. */
   constructor(
     readonly fromIndex: LogIndex | undefined,
-    facts: Readonly<Record<string, unknown>>,
+    details: Readonly<Record<string, unknown>>,
   ) {
-    super("log matching: every leader holds all committed entries", facts);
+    super("log matching: every leader holds all committed entries", details);
   }
 }
 
@@ -67,7 +67,8 @@ export class Contradiction {
   /** Whether a pre-vote counts, if its sender knows `committed` to be committed. */
   permits(log: RaftLog, committed: EntryId | undefined): boolean {
     if (committed === undefined || !lacks(log, committed)) return true;
-    return (this.#ticks ??= 0) >= this.patienceTicks;
+    this.#ticks ??= 0;
+    return this.#ticks >= this.patienceTicks;
   }
 
   tick(hasLeader: boolean): void {

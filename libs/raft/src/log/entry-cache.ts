@@ -61,7 +61,7 @@ export class EntryCache {
    */
   truncateFrom(index: LogIndex, chainBefore: number): void {
     const keep = this.#head + Math.max(0, index - this.#first);
-    for (let at = keep; at < this.#entries.length; at += 1) this.#bytes -= entrySize(this.#entries[at]!);
+    for (let position = keep; position < this.#entries.length; position += 1) this.#bytes -= entrySize(this.#entries[position]!);
     this.#entries.length = keep;
     if (index < this.#first) {
       this.#first = index;
@@ -90,7 +90,8 @@ export class EntryCache {
     // Evicted entries keep their memory until they leave the array.
     if (this.#evictedBytes > this.#bytes / 8) {
       this.#entries = this.#entries.slice(this.#head);
-      this.#head = this.#evictedBytes = 0;
+      this.#head = 0;
+      this.#evictedBytes = 0;
     }
   }
 }

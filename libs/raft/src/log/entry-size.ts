@@ -15,9 +15,9 @@ export function entrySize(entry: Entry): number {
  */
 export function countWithin(entries: readonly Entry[], start: number, end: number, bytesMax: number): number {
   let bytes = 0;
-  for (let at = start; at < end; at += 1) {
-    bytes += entrySize(entries[at]!);
-    if (bytes > bytesMax && at > start) return at - start;
+  for (let position = start; position < end; position += 1) {
+    bytes += entrySize(entries[position]!);
+    if (bytes > bytesMax && position > start) return position - start;
   }
   return end - start;
 }

@@ -4,13 +4,13 @@ import { countWithin } from "./entry-size";
 
 /**
  * How many responses are kept. A reader uses its response when it arrives and needs at most one older one, so twice the
- * number of readers (followers and the applier) is enough. A dropped answer only costs a second fetch.
+ * number of readers (followers and the applier) is enough. A dropped response only costs a second fetch.
  */
 const RANGES_MAX = 16;
 
 /**
  * Entries read back from the log store because they are no longer cached: for followers that lag far behind, and for
- * the applier after a restart. A reader that finds nothing requests the entries here and looks again after a response
+ * the applier after a restart. A reader that finds nothing requests the entries here and tries again after a response
  * has come.
  */
 export class FetchedRanges {
@@ -45,7 +45,7 @@ export class FetchedRanges {
     if (!this.#fetching.has(from) && !this.#unreadable.has(from)) this.#requested.set(from, to);
   }
 
-  /** The `fetch` effects of the turn. */
+  /** Returns the `fetch` effects of this turn. */
   take(): RaftEffect[] {
     if (this.#requested.size === 0) return [];
     const effects: RaftEffect[] = [];
@@ -63,10 +63,10 @@ export class FetchedRanges {
    */
   receive(from: LogIndex, entries: readonly Entry[], termAt: (index: LogIndex) => Term | undefined): void {
     if (!this.#fetching.delete(from)) return;
-    const valid = entries.findIndex(
-      (entry, at) => entry.index !== from + at || entry.term !== termAt(entry.index),
+    const firstInvalid = entries.findIndex(
+      (entry, offset) => entry.index !== from + offset || entry.term !== termAt(entry.index),
     );
-    const range = valid === -1 ? [...entries] : entries.slice(0, valid);
+    const range = firstInvalid === -1 ? [...entries] : entries.slice(0, firstInvalid);
     if (range.length === 0) {
       this.#unreadable.add(from);
       return;
@@ -75,12 +75,12 @@ export class FetchedRanges {
     if (this.#ranges.length > RANGES_MAX) this.#ranges.shift();
   }
 
-  /** A tick has passed, so failed fetches may be repeated. */
+  /** Allows failed fetches to be repeated. It is called once a tick. */
   retry(): void {
     if (this.#unreadable.size > 0) this.#unreadable.clear();
   }
 
-  /** Drops all answers, because nobody needs them any more or because the log changed. */
+  /** Drops all fetched entries, because nobody needs them any more or because the log changed. */
   forget(): void {
     this.#ranges = [];
     this.#requested.clear();

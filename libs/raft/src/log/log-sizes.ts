@@ -30,8 +30,8 @@ export class LogSizes {
   }
 
   compactTo(index: LogIndex): void {
-    const kept = this.#groups.findIndex((_, at) => (this.#groups[at + 1]?.first ?? Infinity) > index + 1);
-    this.#groups = kept === -1 || index === Infinity ? [] : this.#groups.slice(kept);
+    const firstKept = this.#groups.findIndex((_, position) => (this.#groups[position + 1]?.first ?? Infinity) > index + 1);
+    this.#groups = firstKept === -1 || index === Infinity ? [] : this.#groups.slice(firstKept);
   }
 
   /**
@@ -40,9 +40,9 @@ export class LogSizes {
    */
   firstWithin(bytesMax: number): LogIndex {
     let bytes = 0;
-    for (let at = this.#groups.length - 1; at >= 0; at -= 1) {
-      bytes += this.#groups[at]!.bytes;
-      if (bytes > bytesMax) return (this.#groups[at + 1]?.first ?? Infinity) as LogIndex;
+    for (let position = this.#groups.length - 1; position >= 0; position -= 1) {
+      bytes += this.#groups[position]!.bytes;
+      if (bytes > bytesMax) return (this.#groups[position + 1]?.first ?? Infinity) as LogIndex;
     }
     return 0 as LogIndex;
   }

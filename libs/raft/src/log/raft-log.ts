@@ -28,10 +28,10 @@ export class RaftLog {
   readonly #sizes = new LogSizes();
   #compacted: EntryId;
   #compactedChain: number;
-  #runs: TermRuns;
+  #termRuns: TermRuns;
   #cache: EntryCache;
   readonly #fetched: FetchedRanges;
-  readonly #configurations: ConfigurationEntries;
+  readonly #configurationEntries: ConfigurationEntries;
   #commit: LogIndex;
 
   constructor(
@@ -43,7 +43,7 @@ export class RaftLog {
     this.#persistence = dependencies.persistence;
     this.#compacted = start.compacted;
     this.#compactedChain = start.compactedChain;
-    this.#runs = new TermRuns(start.compacted, start.termRuns);
+    this.#termRuns = new TermRuns(start.compacted, start.termRuns);
     this.#fetched = new FetchedRanges(options.fetchBytesMax);
     const first = start.tail[0]?.index ?? ((start.compacted.index + 1) as LogIndex);
     invariant(first > start.compacted.index, "the log begins after the compacted entry", { first });
@@ -55,7 +55,7 @@ export class RaftLog {
     for (const entry of start.tail) {
       this.#cache.append(entry);
       this.#sizes.append(entry);
-      invariant(entry.term === this.#runs.termAt(entry.index), "the tail agrees with the term runs", {
+      invariant(entry.term === this.#termRuns.termAt(entry.index), "the tail agrees with the term runs", {
         ...idOf(entry),
       });
     }
@@ -63,9 +63,9 @@ export class RaftLog {
     // A log that lost its newest writes is an older log, and the stored commit index belongs to that older log. The
     // state is newer. If a lost write had replaced entries, the replaced entries are back, at indexes where the state
     // has applied others. So `applied` does not prove them committed.
-    const isCut = start.repairUntil !== undefined;
-    this.#commit = (isCut ? Math.min(commit, this.lastIndex) : Math.max(commit, start.applied)) as LogIndex;
-    this.#configurations = new ConfigurationEntries(start.tail, start.applied, this.#commit);
+    const hasLostEntries = start.repairUntil !== undefined;
+    this.#commit = (hasLostEntries ? Math.min(commit, this.lastIndex) : Math.max(commit, start.applied)) as LogIndex;
+    this.#configurationEntries = new ConfigurationEntries(start.tail, start.applied, this.#commit);
     invariant(this.#commit <= this.lastIndex, "only entries in the log are committed", {
       commit: this.#commit,
       last: this.lastIndex,
@@ -77,7 +77,7 @@ export class RaftLog {
   }
 
   get lastTerm(): Term {
-    return this.#runs.termAt(this.#cache.last);
+    return this.#termRuns.termAt(this.#cache.last);
   }
 
   get lastId(): EntryId {
@@ -121,17 +121,21 @@ export class RaftLog {
     return this.#persistence.durable;
   }
 
-  /** @param index From `compacted.index` to `lastIndex`. */
+  /**
+   * Returns the term of the entry at `index`.
+   *
+   * @param index From `compacted.index` to `lastIndex`.
+   */
   termAt(index: LogIndex): Term {
     invariant(index <= this.lastIndex, "the term of an index is known only within the log", { index });
-    return this.#runs.termAt(index);
+    return this.#termRuns.termAt(index);
   }
 
   contains(id: EntryId): boolean {
     return (
       id.index >= this.#compacted.index &&
       id.index <= this.lastIndex &&
-      this.#runs.termAt(id.index) === id.term
+      this.#termRuns.termAt(id.index) === id.term
     );
   }
 
@@ -149,52 +153,56 @@ export class RaftLog {
   /** Returns the last entry at or before `index` whose term is at most `term`. */
   lastWithTermAtMost(index: LogIndex, term: Term): EntryId {
     const bounded = Math.max(Math.min(index, this.lastIndex), this.#compacted.index) as LogIndex;
-    return this.#runs.lastWithTermAtMost(bounded, term);
+    return this.#termRuns.lastWithTermAtMost(bounded, term);
   }
 
   /** True if a configuration entry up to `index` isn't applied yet. */
   isConfigurationUnapplied(index: LogIndex): boolean {
-    return this.#configurations.isUnappliedUpTo(index);
+    return this.#configurationEntries.isUnappliedUpTo(index);
   }
 
   /** True if a configuration entry follows the commit index. */
   get hasUncommittedConfiguration(): boolean {
-    return this.#configurations.firstBetween(this.#commit, this.lastIndex) !== undefined;
+    return this.#configurationEntries.firstBetween(this.#commit, this.lastIndex) !== undefined;
   }
 
-  /** Everything up to `index` is applied. */
+  /** Records that everything up to `index` is applied. */
   applied(index: LogIndex): void {
-    this.#configurations.applied(index);
+    this.#configurationEntries.applied(index);
   }
 
   append(entry: Entry): void {
     this.#cache.append(entry);
-    this.#configurations.appended(entry);
-    this.#runs.extend(entry);
+    this.#configurationEntries.appended(entry);
+    this.#termRuns.extend(entry);
     this.#sizes.append(entry);
     this.#persistence.append(entry);
   }
 
-  /** Removes the entries from `index` on. @param chainBefore The chain hash at `index - 1`. */
+  /**
+   * Removes the entries from `index` on.
+   *
+   * @param chainBefore The chain hash at `index - 1`.
+   */
   truncateFrom(index: LogIndex, chainBefore: number): void {
     invariant(index > this.#commit, "a committed entry is never truncated", { index, commit: this.#commit });
     this.#cache.truncateFrom(index, chainBefore);
-    this.#runs.truncateFrom(index);
+    this.#termRuns.truncateFrom(index);
     this.#sizes.truncateFrom(index);
-    this.#configurations.truncatedFrom(index);
+    this.#configurationEntries.truncatedFrom(index);
     this.#fetched.forget();
     this.#persistence.truncateFrom(index);
   }
 
-  /** The log store has removed everything up to `at`. */
-  compactTo(at: EntryId, chain: number): void {
-    if (at.index <= this.#compacted.index) return; // a newer snapshot has already replaced it
-    invariant(at.index <= this.#commit, "only committed entries are removed", { ...at });
-    invariant(this.termAt(at.index) === at.term, "removed entries are those in the log", { ...at });
-    this.#runs.compactTo(at.index);
-    this.#cache.compactTo(at.index, chain);
-    this.#sizes.compactTo(at.index);
-    this.#compacted = { term: at.term, index: at.index };
+  /** Records that the log store has removed everything up to `lastRemoved`. */
+  compactTo(lastRemoved: EntryId, chain: number): void {
+    if (lastRemoved.index <= this.#compacted.index) return; // a newer snapshot has already replaced it
+    invariant(lastRemoved.index <= this.#commit, "only committed entries are removed", { ...lastRemoved });
+    invariant(this.termAt(lastRemoved.index) === lastRemoved.term, "removed entries are those in the log", { ...lastRemoved });
+    this.#termRuns.compactTo(lastRemoved.index);
+    this.#cache.compactTo(lastRemoved.index, chain);
+    this.#sizes.compactTo(lastRemoved.index);
+    this.#compacted = { term: lastRemoved.term, index: lastRemoved.index };
     this.#compactedChain = chain;
   }
 
@@ -203,10 +211,10 @@ export class RaftLog {
     invariant(index > this.#commit, "a snapshot restarts the log only beyond the commit index", { index });
     this.#compacted = { term, index };
     this.#compactedChain = chain;
-    this.#runs = new TermRuns(this.#compacted, []);
+    this.#termRuns = new TermRuns(this.#compacted, []);
     this.#cache = new EntryCache((index + 1) as LogIndex, chain);
     this.#sizes.compactTo(Infinity as LogIndex);
-    this.#configurations.restartedAfter(index);
+    this.#configurationEntries.restartedAfter(index);
     this.#fetched.forget();
     this.#commit = index;
   }
@@ -222,7 +230,7 @@ export class RaftLog {
       to: index,
       last: this.lastIndex,
     });
-    const change = this.#configurations.firstBetween(this.#commit, index);
+    const change = this.#configurationEntries.firstBetween(this.#commit, index);
     if (change !== undefined) this.#persistence.persistCommit(change);
     this.#commit = index;
   }
@@ -245,7 +253,7 @@ export class RaftLog {
 
   fetched(from: LogIndex, entries: readonly Entry[]): void {
     this.#fetched.receive(from, entries, (index) =>
-      index >= this.#compacted.index && index <= this.lastIndex ? this.#runs.termAt(index) : undefined,
+      index >= this.#compacted.index && index <= this.lastIndex ? this.#termRuns.termAt(index) : undefined,
     );
   }
 
@@ -253,7 +261,7 @@ export class RaftLog {
     return this.#fetched.take();
   }
 
-  /** Failed fetches may be repeated. */
+  /** Allows failed fetches to be repeated. */
   retryFetches(): void {
     this.#fetched.retry();
   }

@@ -32,9 +32,13 @@ export class TermRuns {
     this.#runs = [{ term, index }, ...this.#runs.filter((run) => run.index > index)];
   }
 
-  /** @param index From the compacted entry to the last one; the caller checks that. O(log runs), O(1) at the end. */
+  /**
+   * Returns the term of the entry at `index`, in O(log runs), and in O(1) at the end of the log.
+   *
+   * @param index From the compacted entry to the last one. The caller checks that.
+   */
   termAt(index: LogIndex): Term {
-    return this.#runs[this.#runAt(index)]!.term;
+    return this.#runs[this.#findRun(index)]!.term;
   }
 
   /**
@@ -42,7 +46,7 @@ export class TermRuns {
    * could match another log that has `term` at `index`. Skips a whole run of a greater term at once.
    */
   lastWithTermAtMost(index: LogIndex, term: Term): EntryId {
-    let run = this.#runAt(index);
+    let run = this.#findRun(index);
     let candidate = index;
     while (run > 0 && this.#runs[run]!.term > term) {
       candidate = (this.#runs[run]!.index - 1) as LogIndex;
@@ -51,7 +55,7 @@ export class TermRuns {
     return { term: this.#runs[run]!.term, index: candidate };
   }
 
-  #runAt(index: LogIndex): number {
+  #findRun(index: LogIndex): number {
     let high = this.#runs.length - 1;
     if (this.#runs[high]!.index <= index) return high; // most calls ask for the newest term
     let low = 0;

@@ -10,18 +10,18 @@ export class ElectionTimer {
   readonly #prng: Prng;
   #elapsed = 0;
   #timeout: number;
-  /** A restarted member may have heard a leader just before, so it assumes that it has. */
-  #heard = true;
-  #sinceHeard: number;
+  /** Whether a leader is assumed to exist. A restarted member may have heard from one just before, so this starts as true. */
+  #hasLeaderContact = true;
+  #ticksSinceLeaderContact: number;
 
   constructor(
-    { electionTimeoutTicks, silentTicks = 0 }: Pick<RaftOptions, "electionTimeoutTicks" | "silentTicks">,
+    { electionTimeoutTicks, silentTicks: initialLeaderlessTicks = 0 }: Pick<RaftOptions, "electionTimeoutTicks" | "silentTicks">,
     dependencies: { readonly prng: Prng },
   ) {
     this.#minimumTicks = electionTimeoutTicks;
-    this.#sinceHeard = silentTicks;
+    this.#ticksSinceLeaderContact = initialLeaderlessTicks;
     this.#prng = dependencies.prng;
-    this.#timeout = this.#draw();
+    this.#timeout = this.#randomTimeout();
   }
 
   /**
@@ -29,7 +29,7 @@ export class ElectionTimer {
    * §4.2.3).
    */
   get sticky(): boolean {
-    return this.#heard && this.#sinceHeard < this.#minimumTicks;
+    return this.#hasLeaderContact && this.#ticksSinceLeaderContact < this.#minimumTicks;
   }
 
   get expired(): boolean {
@@ -38,28 +38,28 @@ export class ElectionTimer {
 
   tick(): void {
     this.#elapsed += 1;
-    this.#sinceHeard += 1;
+    this.#ticksSinceLeaderContact += 1;
   }
 
   /** A message from the current leader arrived. */
   leaderHeard(): void {
     this.#elapsed = 0;
-    this.#heard = true;
-    this.#sinceHeard = 0;
+    this.#hasLeaderContact = true;
+    this.#ticksSinceLeaderContact = 0;
   }
 
   /** There is no leader any more: it resigned, or a message showed a newer term. */
   leaderGone(): void {
-    this.#heard = false;
+    this.#hasLeaderContact = false;
   }
 
   /** Starts a new timeout with a new random length. */
   restart(): void {
     this.#elapsed = 0;
-    this.#timeout = this.#draw();
+    this.#timeout = this.#randomTimeout();
   }
 
-  #draw(): number {
+  #randomTimeout(): number {
     return randomInteger(this.#prng, this.#minimumTicks, 2 * this.#minimumTicks - 1);
   }
 }

@@ -15,8 +15,8 @@ import { ElectionTimer } from "./election-timer";
 import { Repair } from "./repair";
 import { LeadershipTransfer } from "./transfer";
 
-/** In election timeouts. A majority that runs needs one or two. */
-const CONTRADICTED_TIMEOUTS = 10;
+/** For how many election timeouts a candidate that lacks a committed entry is held back. A running majority needs one or two to elect a leader. */
+const STALE_CANDIDATE_TIMEOUTS = 10;
 
 /** The state of a member that doesn't depend on its role: identity, term, vote, log and outgoing effects. */
 export class RaftMember {
@@ -39,11 +39,11 @@ export class RaftMember {
   #configuration: Configuration;
   #term: Term;
   #vote: MemberId | undefined;
-  #agreed = 0 as LogIndex;
+  #leaderMatch = 0 as LogIndex;
   #effects: RaftEffect[] = [];
   #nextRequestId: number;
-  /** The newest entry that another member has called committed, and that the log lacked then. */
-  #missed: EntryId | undefined;
+  /** The newest entry that another member has reported as committed, and that the log lacked then. */
+  #missingCommitted: EntryId | undefined;
 
   constructor(
     options: RaftOptions,
@@ -67,7 +67,7 @@ export class RaftMember {
     };
     this.log = new RaftLog(logOptions, start, { persistence: this.#persistence });
     this.repair = new Repair(start.repairUntil, start.applied);
-    this.contradiction = new Contradiction(CONTRADICTED_TIMEOUTS * options.electionTimeoutTicks);
+    this.contradiction = new Contradiction(STALE_CANDIDATE_TIMEOUTS * options.electionTimeoutTicks);
     this.witness = new Witness(options, this);
     this.stateIsWhole = start.applied >= start.compacted.index;
     this.#term = start.hardState.term;
@@ -108,7 +108,7 @@ export class RaftMember {
   }
 
   /**
-   * Every change in the log may be in effect elsewhere, whether or not this member knows that it is committed.
+   * Whether this member's applied voters are recent enough for a campaign. Every change in the log may be in effect elsewhere, whether or not this member knows that it is committed.
    * Majorities before and after one change overlap, but voters that are two changes old could elect a second leader.
    *
    * A log has at most one uncommitted change, so a member normally applies the committed ones first. A member that
@@ -131,7 +131,7 @@ export class RaftMember {
     return this.log.isUpToDate(last) && this.repair.permits(last);
   }
 
-  /** The state machine has applied a configuration entry, with this result. */
+  /** Takes on the configuration that results from an applied configuration entry. */
   reconfigure(configuration: Configuration): void {
     invariant(configuration.incoming.length > 0, "a configuration has a voter");
     this.#configuration = configuration;
@@ -148,10 +148,10 @@ export class RaftMember {
    * would refuse its vote, so this member must not lead by a claim either.
    */
   get lacksCommitted(): boolean {
-    return this.#missed !== undefined && lacks(this.log, this.#missed);
+    return this.#missingCommitted !== undefined && lacks(this.log, this.#missingCommitted);
   }
 
-  /** True if the member could serve at once if it led. Otherwise its claim would only lock out the other half. */
+  /** Whether this member may claim the witness. It must be able to serve at once if it led. Otherwise its claim would only lock out the other half. */
   get mayClaim(): boolean {
     return (
       this.mayCampaign &&
@@ -167,25 +167,27 @@ export class RaftMember {
   }
 
   /**
-   * Enters a newer term. @param vote The candidate that gets this member's vote in that term, if there is one already.
+   * Enters a newer term.
+   *
+   * @param vote The candidate that gets this member's vote in that term, if there is one already.
    */
   enterTerm(term: Term, vote: MemberId | undefined): void {
     invariant(term > this.#term, "the term never falls", { from: this.#term, to: term });
     invariant(Number.isSafeInteger(term), "a term is at most 2^53-1", { term });
     this.#term = term;
     this.#vote = vote;
-    this.#agreed = 0 as LogIndex;
+    this.#leaderMatch = 0 as LogIndex;
     this.#persistence.hardStateChanged();
   }
 
   /** The log is known to match that of the current leader up to this index. 0 after a restart. */
   get agreed(): LogIndex {
-    return this.#agreed;
+    return this.#leaderMatch;
   }
 
-  /** The current leader has shown that its log matches up to `index`. */
+  /** Records that the current leader's log matches this member's up to `index`. */
   agreesUpTo(index: LogIndex): void {
-    this.#agreed = Math.max(this.#agreed, index) as LogIndex;
+    this.#leaderMatch = Math.max(this.#leaderMatch, index) as LogIndex;
   }
 
   grantVote(candidate: MemberId): void {
@@ -202,9 +204,9 @@ export class RaftMember {
     this.#outbox.send(to, this.#term, message);
   }
 
-  /** Sends a message that claims to hold the log up to `claims`, once that is durable. */
-  sendClaiming(to: MemberId, message: Message, claims: LogIndex): void {
-    this.#outbox.sendClaiming(to, this.#term, message, claims);
+  /** Sends a message that acknowledges the log up to `ackedIndex`, once that part of the log is durable. */
+  sendClaiming(to: MemberId, message: Message, ackedIndex: LogIndex): void {
+    this.#outbox.sendClaiming(to, this.#term, message, ackedIndex);
   }
 
   /**
@@ -213,7 +215,7 @@ export class RaftMember {
    */
   learnCommitted(id: EntryId): void {
     if (id.index > this.log.commit && this.log.contains(id)) this.log.commitTo(id.index);
-    if (id.index > (this.#missed?.index ?? 0) && lacks(this.log, id)) this.#missed = id;
+    if (id.index > (this.#missingCommitted?.index ?? 0) && lacks(this.log, id)) this.#missingCommitted = id;
   }
 
   truncateFrom(index: LogIndex, chainBefore: number): void {
@@ -221,8 +223,9 @@ export class RaftMember {
   }
 
   /**
-   * Restarts the log after a snapshot. Earlier changes of this turn become a write of their own. @returns The id of
-   * the write that makes the restart durable.
+   * Restarts the log after a snapshot. Earlier changes of this turn become a write of their own.
+   *
+   * @returns The id of the write that makes the restart durable.
    */
   restartLog(restart: LogRestart): number {
     const { snapshot, keepsEntries } = restart;

@@ -44,7 +44,11 @@ export class Repair {
     return this.#until !== undefined;
   }
 
-  /** Records that `lost` was found missing while the member runs. @returns False if that was known. */
+  /**
+   * Records that `lost` was found missing while the member runs.
+   *
+   * @returns False if that was known already.
+   */
   noteLoss(lost: EntryId): boolean {
     if (this.#until !== undefined && isAtLeast(this.#until, lost)) return false;
     this.#until = lost;
@@ -62,9 +66,9 @@ export class Repair {
   }
 
   /**
-   * The log is durable up to `last`. @returns If this ends the repair, the index up to which the log is committed: the
-   * applied index. The log has the applied entries again, because every leader of a later term has all committed
-   * entries.
+   * Records that the log is durable up to `last`.
+   *
+   * @returns If this ends the repair, the index up to which the log is committed: the applied index. The log has the applied entries again, because every leader of a later term has all committed entries.
    */
   durable(last: EntryId): LogIndex | undefined {
     if (this.#until === undefined || !this.permits(last)) return undefined;

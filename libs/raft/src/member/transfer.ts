@@ -15,12 +15,12 @@ interface TransferInProgress {
  */
 export class LeadershipTransfer {
   readonly #timeoutTicks: number;
-  readonly #ended: (effect: RaftEffect) => void;
+  readonly #onEnded: (effect: RaftEffect) => void;
   #current: TransferInProgress | undefined;
 
   constructor(timeoutTicks: number, dependencies: { readonly ended: (effect: RaftEffect) => void }) {
     this.#timeoutTicks = timeoutTicks;
-    this.#ended = dependencies.ended;
+    this.#onEnded = dependencies.ended;
   }
 
   /** The transfer target, while a transfer is in progress. */
@@ -32,14 +32,18 @@ export class LeadershipTransfer {
     this.#current = { id, to, term, ticks: 0 };
   }
 
-  /** Counts one tick. @param leading True if this member still leads, so that it can continue after a timeout. */
+  /**
+   * Counts one tick.
+   *
+   * @param leading True if this member still leads, so that it can continue after a timeout.
+   */
   tick(leading: boolean): void {
     if (this.#current === undefined) return;
     this.#current.ticks += 1;
     if (this.#current.ticks >= (leading ? 1 : 2) * this.#timeoutTicks) this.end("timed-out");
   }
 
-  /** `leader` leads `term`. */
+  /** Ends the transfer if `leader` leads a new `term`. */
   leaderSeen(leader: MemberId, term: Term): void {
     if (this.#current === undefined || term === this.#current.term) return;
     this.end(leader === this.#current.to ? "done" : "another-leader");
@@ -49,6 +53,6 @@ export class LeadershipTransfer {
     if (this.#current === undefined) return;
     const { id } = this.#current;
     this.#current = undefined;
-    this.#ended({ kind: "transfer-ended", id, outcome });
+    this.#onEnded({ kind: "transfer-ended", id, outcome });
   }
 }

@@ -4,7 +4,7 @@ import type { AppendMessage, AppendResponse } from "../message";
 import type { Entry, LogIndex } from "../types";
 import type { RaftMember } from "../member/member";
 
-/** "damaged": an entry in the message does not match its hash. The message is treated as lost. */
+/** The result of handling an append. "damaged" means that an entry in the message does not match its hash. The message is then treated as lost. */
 export type AppendResult = AppendResponse["outcome"] | { readonly kind: "damaged" };
 
 /**
@@ -18,7 +18,7 @@ export function appendEntries(member: RaftMember, message: AppendMessage): Appen
   // Compacted entries are committed, and committed entries are equal on all members.
   if (previous.index < log.compacted.index) {
     const [first] = entries;
-    if (first !== undefined && isSound(member, message, 0)) expectNoConflict(log, first);
+    if (first !== undefined && hasValidChain(member, message, 0)) expectNoConflict(log, first);
     return { kind: "accepted", match: log.commit };
   }
   if (!log.contains(previous)) {
@@ -27,16 +27,16 @@ export function appendEntries(member: RaftMember, message: AppendMessage): Appen
     const bounded = hint.index >= log.commit ? hint : { term: log.termAt(log.commit), index: log.commit };
     return { kind: "rejected", previous: previous.index, hint: bounded };
   }
-  expectChain(member, previous.index, message.previousChain);
+  assertChainMatches(member, previous.index, message.previousChain);
 
-  const fresh = countHeld(member, message);
-  if (!isSound(member, message, fresh)) return { kind: "damaged" };
-  const first = entries[fresh];
+  const firstNew = countExisting(member, message);
+  if (!hasValidChain(member, message, firstNew)) return { kind: "damaged" };
+  const first = entries[firstNew];
   if (first !== undefined && first.index <= log.lastIndex) {
     expectNoConflict(log, first, true);
-    member.truncateFrom(first.index, entries[fresh - 1]?.chain ?? message.previousChain);
+    member.truncateFrom(first.index, entries[firstNew - 1]?.chain ?? message.previousChain);
   }
-  for (let at = fresh; at < entries.length; at += 1) log.append(entries[at]!);
+  for (let position = firstNew; position < entries.length; position += 1) log.append(entries[position]!);
 
   // Only the entries covered by this message are known to match the leader's log. Later entries may still conflict.
   const match = (previous.index + entries.length) as LogIndex;
@@ -46,26 +46,26 @@ export function appendEntries(member: RaftMember, message: AppendMessage): Appen
 }
 
 /** Counts the leading entries of the message that the log already has. */
-function countHeld(member: RaftMember, message: AppendMessage): number {
-  let held = 0;
+function countExisting(member: RaftMember, message: AppendMessage): number {
+  let count = 0;
   for (const entry of message.entries) {
-    if (entry.index !== message.previous.index + held + 1 || !member.log.contains(entry)) break;
-    expectChain(member, entry.index, entry.chain);
-    held += 1;
+    if (entry.index !== message.previous.index + count + 1 || !member.log.contains(entry)) break;
+    assertChainMatches(member, entry.index, entry.chain);
+    count += 1;
   }
-  return held;
+  return count;
 }
 
 /** True if the entries from position `start` on have consecutive indexes and correct chain hashes. */
-function isSound(member: RaftMember, message: AppendMessage, start: number): boolean {
+function hasValidChain(member: RaftMember, message: AppendMessage, start: number): boolean {
   const { previous, entries } = message;
   let before: Pick<Entry, "term" | "index" | "chain"> = entries[start - 1] ?? {
     term: previous.term,
     index: previous.index,
     chain: message.previousChain,
   };
-  for (let at = start; at < entries.length; at += 1) {
-    const entry = entries[at]!;
+  for (let position = start; position < entries.length; position += 1) {
+    const entry = entries[position]!;
     if (entry.index !== before.index + 1 || entry.term < before.term || entry.term > message.term)
       return false;
     if (member.chainHash(before.chain, entry) !== entry.chain) return false;
@@ -78,7 +78,7 @@ function isSound(member: RaftMember, message: AppendMessage, start: number): boo
  * Checks the Log Matching property: equal index and term mean equal history. Skipped for entries that are only on
  * disk.
  */
-function expectChain(member: RaftMember, index: LogIndex, chain: number): void {
+function assertChainMatches(member: RaftMember, index: LogIndex, chain: number): void {
   const own = member.log.chainAt(index);
   // A member whose disk went back may have voted twice in one term.
   if (own !== undefined && own !== chain && index <= member.log.commit)

@@ -6,7 +6,7 @@ import type { RaftMember } from "../member/member";
 import { countsUnsure, takeTail } from "./last-resort";
 import type { RoleBehaviour, Transitions } from "./role-behaviour";
 
-type Answer = boolean | "unsure";
+type VoteValue = boolean | "unsure";
 
 /**
  * Asks for votes. A "pre-candidate" (thesis §9.6) keeps its term and first asks whether it *would* get the votes, so a
@@ -22,8 +22,8 @@ export class CandidateRole implements RoleBehaviour {
   readonly #member: RaftMember;
   readonly #transitions: Transitions;
   /** True if the leader asked for this campaign: then members vote even though they still hear that leader. */
-  readonly #transfer: boolean;
-  readonly #votes = new Map<MemberId, Answer>();
+  readonly #isTransfer: boolean;
+  readonly #votes = new Map<MemberId, VoteValue>();
 
   constructor(
     role: "pre-candidate" | "candidate",
@@ -32,7 +32,7 @@ export class CandidateRole implements RoleBehaviour {
     dependencies: { readonly transitions: Transitions },
   ) {
     this.role = role;
-    this.#transfer = transfer;
+    this.#isTransfer = transfer;
     this.#member = member;
     this.#transitions = dependencies.transitions;
   }
@@ -44,7 +44,7 @@ export class CandidateRole implements RoleBehaviour {
     for (const voter of votersOf(configuration)) {
       if (voter === id) continue;
       if (this.role === "candidate")
-        this.#member.send(voter, { kind: "vote", term, last, transfer: this.#transfer });
+        this.#member.send(voter, { kind: "vote", term, last, transfer: this.#isTransfer });
       else
         this.#member.send(voter, {
           kind: "pre-vote",
@@ -54,7 +54,7 @@ export class CandidateRole implements RoleBehaviour {
         });
     }
     // A pre-vote promises nothing. A real vote, also the candidate's own, counts only when it is durable.
-    if (this.role === "pre-candidate") this.#count(id, true);
+    if (this.role === "pre-candidate") this.#recordVote(id, true);
   }
 
   tick(): void {
@@ -69,17 +69,18 @@ export class CandidateRole implements RoleBehaviour {
     switch (message.kind) {
       case "pre-vote-response": {
         if (this.role !== "pre-candidate") return;
-        const { log, contradiction, term } = this.#member;
+        const { log, contradiction: staleCandidateGuard, term } = this.#member;
         if (message.tail !== undefined) {
           takeTail(this.#member, message.tail);
           // The new entries may have changed the voters.
           if (!this.#member.mayCampaign) return this.#transitions.follow(term, undefined);
         }
-        const answer = answerOf(message);
-        return this.#count(from, answer !== false && contradiction.permits(log, message.committed) && answer);
+        const vote = toVoteValue(message);
+        const isCounted = vote !== false && staleCandidateGuard.permits(log, message.committed);
+        return this.#recordVote(from, isCounted ? vote : false);
       }
       case "vote-response":
-        if (this.role === "candidate") this.#count(from, answerOf(message));
+        if (this.role === "candidate") this.#recordVote(from, toVoteValue(message));
         return;
       case "read-index":
         return this.#member.send(from, {
@@ -106,7 +107,7 @@ export class CandidateRole implements RoleBehaviour {
   }
 
   persisted(): void {
-    if (this.role === "candidate" && this.#member.hardStateDurable) this.#count(this.#member.id, true);
+    if (this.role === "candidate" && this.#member.hardStateDurable) this.#recordVote(this.#member.id, true);
   }
 
   /** The votes were requested from the voters of the old configuration, so they don't count in the new one. */
@@ -116,7 +117,7 @@ export class CandidateRole implements RoleBehaviour {
 
   claimConfirmed(): void {
     this.#claimIfDue();
-    this.#decide();
+    this.#tallyVotes();
   }
 
   unreachable(): void {}
@@ -133,19 +134,19 @@ export class CandidateRole implements RoleBehaviour {
 
   leave(): void {}
 
-  /** Only the first response of a member counts. */
-  #count(from: MemberId, answer: Answer): void {
+  /** Records a member's vote. Only its first response counts. */
+  #recordVote(from: MemberId, vote: VoteValue): void {
     if (this.#votes.has(from)) return;
-    this.#votes.set(from, answer);
-    this.#decide();
+    this.#votes.set(from, vote);
+    this.#tallyVotes();
   }
 
-  /** A pre-candidate with a witness goes on after refusals. Those who refuse may be unable to lead, and a claim can replace their votes. */
+  /** Whether a pre-candidate goes on after refusals because it has a witness. The members that refuse may be unable to lead, and a claim can replace their votes. */
   get #mayNeedClaim(): boolean {
     return this.role === "pre-candidate" && this.#member.witness.isInUse;
   }
 
-  /** It also goes on after an unsure answer. That voter can't lead either, and a follower would drop the tail of one that answers later. */
+  /** Whether a pre-candidate goes on because it got an unsure vote. That voter can't lead either, and a follower would drop the log tail that a slower voter sends. */
   get #mayNeedTail(): boolean {
     return this.role === "pre-candidate" && [...this.#votes.values()].includes("unsure");
   }
@@ -155,10 +156,10 @@ export class CandidateRole implements RoleBehaviour {
       this.#member.witness.claimAsCandidate((voter) => this.#votes.get(voter) === true);
   }
 
-  /** An unsure vote is pending as long as further answers could make it count. */
+  /** Returns a voter's vote for the tally. An unsure vote is pending as long as further responses could make it count. */
   #voteOf(voter: MemberId): boolean | undefined {
-    const answer = this.#votes.get(voter);
-    if (answer !== "unsure") return answer;
+    const vote = this.#votes.get(voter);
+    if (vote !== "unsure") return vote;
     const { configuration } = this.#member;
     if (countsUnsure(configuration, (other) => this.#votes.get(other) === true)) return true;
     return countsUnsure(configuration, (other) => (this.#votes.get(other) ?? true) === true)
@@ -166,7 +167,7 @@ export class CandidateRole implements RoleBehaviour {
       : false;
   }
 
-  #decide(): void {
+  #tallyVotes(): void {
     const { configuration, witness, lacksCommitted } = this.#member;
     const claims = lacksCommitted ? undefined : witness.claims;
     const result = voteResult(configuration, (voter) => this.#voteOf(voter), claims);
@@ -179,6 +180,6 @@ export class CandidateRole implements RoleBehaviour {
   }
 }
 
-function answerOf({ granted, unsure }: { readonly granted: boolean; readonly unsure?: true }): Answer {
+function toVoteValue({ granted, unsure }: { readonly granted: boolean; readonly unsure?: true }): VoteValue {
   return unsure ? "unsure" : granted;
 }

@@ -19,11 +19,11 @@ export class FollowerRole implements RoleBehaviour {
   readonly #member: RaftMember;
   readonly #transitions: Transitions;
   readonly #reads: ForwardedReads;
-  readonly #incoming: IncomingSnapshot;
+  readonly #incomingSnapshot: IncomingSnapshot;
   readonly #onDamage: () => void;
   #leader: MemberId | undefined;
-  /** A `timeout-now` waits until this member may campaign, but only for so many more ticks. By then the leader has given its transfer up. */
-  #takeOverTicks = 0;
+  /** For how many more ticks a `timeout-now` waits until this member may campaign. After that, the leader has given up its transfer. */
+  #timeoutNowTicksLeft = 0;
 
   constructor(
     member: RaftMember,
@@ -37,7 +37,7 @@ export class FollowerRole implements RoleBehaviour {
     this.#member = member;
     this.#leader = leader;
     this.#transitions = dependencies.transitions;
-    this.#incoming = dependencies.incoming;
+    this.#incomingSnapshot = dependencies.incoming;
     this.#onDamage = dependencies.onDamage;
     const { pendingReadsMax, electionTimeoutTicks } = member.options;
     const limits = { pendingMax: pendingReadsMax, timeoutTicks: electionTimeoutTicks };
@@ -59,7 +59,7 @@ export class FollowerRole implements RoleBehaviour {
   tick(): void {
     const { timer } = this.#member;
     timer.tick();
-    if (this.#takeOverTicks > 0) this.#takeOverTicks -= 1;
+    if (this.#timeoutNowTicksLeft > 0) this.#timeoutNowTicksLeft -= 1;
     this.#member.failReads(this.#reads.tick(), "no-leader");
     const isDue = timer.expired || this.#member.witness.isClaimDue;
     if (isDue && this.#member.mayCampaign) return this.#transitions.preCampaign();
@@ -77,7 +77,7 @@ export class FollowerRole implements RoleBehaviour {
       case "heartbeat":
         return this.#heartbeat(from, message);
       case "install-snapshot":
-        return this.#offered(from, message);
+        return this.#onSnapshotOffer(from, message);
       case "read-index":
         return this.#member.send(from, {
           kind: "read-index-response",
@@ -86,7 +86,7 @@ export class FollowerRole implements RoleBehaviour {
           index: undefined,
         });
       case "read-index-response":
-        return this.#readAnswered(message.id, message.index);
+        return this.#onReadIndexResponse(message.id, message.index);
       case "timeout-now":
         return this.#timeoutNow();
       default:
@@ -110,7 +110,7 @@ export class FollowerRole implements RoleBehaviour {
   persisted(): void {}
 
   reconfigured(): void {
-    if (this.#takeOverTicks > 0 && this.#member.mayCampaign) this.#transitions.campaign(true);
+    if (this.#timeoutNowTicksLeft > 0 && this.#member.mayCampaign) this.#transitions.campaign(true);
   }
 
   claimConfirmed(): void {}
@@ -140,7 +140,7 @@ export class FollowerRole implements RoleBehaviour {
   }
 
   #append(from: MemberId, message: AppendMessage): void {
-    this.#heard(from);
+    this.#onLeaderMessage(from);
     const outcome = appendEntries(this.#member, message);
     if (outcome.kind === "damaged") return this.#onDamage();
     if (outcome.kind === "accepted") return this.#accept(from, message.round, outcome.match);
@@ -148,9 +148,9 @@ export class FollowerRole implements RoleBehaviour {
     this.#member.send(from, { kind: "append-response", term, round: message.round, outcome });
   }
 
-  #offered(from: MemberId, message: InstallSnapshotMessage): void {
-    this.#heard(from);
-    const match = this.#incoming.offered(from, message);
+  #onSnapshotOffer(from: MemberId, message: InstallSnapshotMessage): void {
+    this.#onLeaderMessage(from);
+    const match = this.#incomingSnapshot.offered(from, message);
     if (match !== undefined) this.#accept(from, message.round, match);
   }
 
@@ -162,8 +162,8 @@ export class FollowerRole implements RoleBehaviour {
   }
 
   #heartbeat(from: MemberId, message: Heartbeat): void {
-    this.#heard(from);
-    const { log, term, repair, agreed } = this.#member;
+    this.#onLeaderMessage(from);
+    const { log, term, repair, agreed: leaderMatch } = this.#member;
     // The commit index in a heartbeat never exceeds what this member has acknowledged in this term, before or after a
     // restart. If the log ends before it, the log has lost entries.
     const lost = { term, index: message.commit };
@@ -171,9 +171,9 @@ export class FollowerRole implements RoleBehaviour {
       this.#member.emit({ kind: "loss-noticed", lost });
     // After a restart, entries that were acknowledged before may be gone, with older ones in their place. So only
     // entries known to match since the start are committed.
-    const commit = Math.min(message.commit, agreed) as LogIndex;
+    const commit = Math.min(message.commit, leaderMatch) as LogIndex;
     if (commit > log.commit) log.commitTo(commit);
-    const needsSnapshot = this.#incoming.isNeeded;
+    const needsSnapshot = this.#incomingSnapshot.isNeeded;
     this.#member.send(from, { kind: "heartbeat-response", term, round: message.round, needsSnapshot });
   }
 
@@ -183,10 +183,10 @@ export class FollowerRole implements RoleBehaviour {
    */
   #timeoutNow(): void {
     if (this.#member.mayCampaign) return this.#transitions.campaign(true);
-    this.#takeOverTicks = this.#member.mayLead ? this.#member.options.electionTimeoutTicks : 0;
+    this.#timeoutNowTicksLeft = this.#member.mayLead ? this.#member.options.electionTimeoutTicks : 0;
   }
 
-  #heard(from: MemberId): void {
+  #onLeaderMessage(from: MemberId): void {
     this.#leader ??= from;
     invariant(this.#leader === from, "a term has one leader", {
       term: this.#member.term,
@@ -196,7 +196,7 @@ export class FollowerRole implements RoleBehaviour {
     this.#member.timer.leaderHeard();
   }
 
-  #readAnswered(id: number, index: LogIndex | undefined): void {
+  #onReadIndexResponse(id: number, index: LogIndex | undefined): void {
     const ids = this.#reads.answered(id);
     if (ids.length === 0) return;
     if (index === undefined) this.#member.failReads(ids, "leader-changed");

@@ -1,7 +1,7 @@
 /**
  * Ends an election in which a voter that can't lead blocks the only candidates.
  *
- * In Raft the voter with the longest log can always win. Here it may be unable to lead, because its state is corrupt, it is held at an
+ * In Raft the voter with the longest log can always win. Here it may be unable to lead, because its state is corrupt, it is blocked at an
  * entry, or its log has lost its end. If the quorum needs its vote, as with two voters, it would refuse every candidate for ever. So once it
  * has had no leader for several election timeouts, such a voter helps in one of two ways:
  *
@@ -22,7 +22,7 @@ import type { AppendMessage } from "../message";
 import type { Configuration, EntryId, LogIndex, MemberId } from "../types";
 import { appendEntries } from "./append-entries";
 
-/** In election timeouts. By then each voter that can win in the usual way has tried. */
+/** After how many leaderless election timeouts an election counts as stuck. By then each voter that can win in the usual way has tried. */
 const STUCK_TIMEOUTS = 3;
 
 function isStuck({ leaderlessTicks, options }: RaftMember): boolean {
@@ -48,7 +48,7 @@ export function tailFor(member: RaftMember, last: EntryId): AppendMessage | unde
 export function takeTail(member: RaftMember, tail: AppendMessage): void {
   const { log, readAhead } = member;
   if (tail.previous.index !== log.lastIndex || tail.previousChain !== log.lastChain) return;
-  // A held member can't apply a further change of the voters. With it in its log, it might never campaign again.
+  // A member that is blocked at an entry can't apply a further change of the voters. With it in its log, it might never campaign again.
   const end = readAhead === undefined ? -1 : tail.entries.findIndex(({ type }) => type === "configuration");
   appendEntries(member, end < 0 ? tail : { ...tail, entries: tail.entries.slice(0, end) });
 }
@@ -59,7 +59,11 @@ export function isUnsureAbout(member: RaftMember, last: EntryId): boolean {
   return isStuck(member) && log.isUpToDate(last) && repair.isInDoubt(last);
 }
 
-/** True if a candidate may count unsure votes. @param vouches Whether a voter has granted its vote in full. */
+/**
+ * True if a candidate may count unsure votes.
+ *
+ * @param vouches Whether a voter has granted its vote in full.
+ */
 export function countsUnsure(configuration: Configuration, vouches: (voter: MemberId) => boolean): boolean {
   return isJoint(configuration) && meetsEveryQuorum(configuration, vouches);
 }

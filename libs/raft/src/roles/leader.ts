@@ -12,7 +12,7 @@
  *
  * A leader can be deposed without hearing of it. To find out whether it still leads, it numbers its heartbeats. Each number is a *round*,
  * and followers repeat it in their responses. A response counts for the time at which its round was sent, not for the time at which the response
- * arrives, because a delayed answer says nothing about the present. Rounds confirm reads (see `read-index.ts`). They also make the leader
+ * arrives, because a delayed response says nothing about the present. Rounds confirm reads (see `read-index.ts`). They also make the leader
  * step down if a majority has answered no round of the last election timeout.
  *
  * A new leader doesn't know which entries are committed until it has committed one of its own term. From then on it is *established*.
@@ -51,7 +51,7 @@ export class LeaderRole implements RoleBehaviour {
   readonly #snapshots: OutgoingSnapshots;
   #tick = 0;
   #ticksSinceHeartbeat = 0;
-  /** While entries wait for a majority. */
+  /** The ticks for which entries have been waiting for a majority. */
   #ticksWithoutCommit = 0;
   #heartbeatDue = false;
   #established = false;
@@ -75,7 +75,7 @@ export class LeaderRole implements RoleBehaviour {
     this.#reads = new ReadIndexQueue(options.pendingReadsMax);
     this.#rounds = new Rounds(this.#tick);
     this.#snapshots = new OutgoingSnapshots({ member });
-    this.#keepWitness();
+    this.#ensureWitnessPolicy();
   }
 
   get leader(): MemberId {
@@ -98,7 +98,7 @@ export class LeaderRole implements RoleBehaviour {
       next: progress.next,
       paused: !ready,
       inflight: progress.state === "replicate" ? progress.inflights.count : Number(!ready),
-      active: this.#rounds.sentSince(ackedRound, this.#oldestTickThatCounts),
+      active: this.#rounds.sentSince(ackedRound, this.#quorumWindowStart),
     }));
   }
 
@@ -114,7 +114,7 @@ export class LeaderRole implements RoleBehaviour {
     this.#tick += 1;
     this.#tracker.tick(this.#tick);
     if (this.#member.log.commit < this.#member.log.lastIndex) this.#ticksWithoutCommit += 1;
-    const hasQuorum = this.#rounds.sentSince(this.#tracker.quorumActiveRound(), this.#oldestTickThatCounts);
+    const hasQuorum = this.#rounds.sentSince(this.#tracker.quorumActiveRound(), this.#quorumWindowStart);
     this.keeper?.tick(hasQuorum);
     if (!hasQuorum && this.keeper?.awaitsClaim !== true) {
       return this.#transitions.follow(this.#member.term, undefined); // check-quorum (thesis §6.2)
@@ -130,11 +130,11 @@ export class LeaderRole implements RoleBehaviour {
       case "install-snapshot":
         return invariant(false, "a term has one leader", { term: this.#member.term, other: from });
       case "append-response":
-        return this.#appendAnswered(from, message);
+        return this.#onAppendResponse(from, message);
       case "heartbeat-response":
         if (message.needsSnapshot) this.#startSnapshot(from);
         this.#tracker.peer(from)?.heartbeatAnswered(this.#member.log.lastIndex);
-        return this.#roundAnswered(from, message.round);
+        return this.#onRoundResponse(from, message.round);
       case "read-index":
         if (!this.#reads.addPeer({ member: from, id: message.id }))
           this.#answerRead(from, message.id, undefined);
@@ -145,7 +145,7 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   propose(id: number, expectedTerm: Term, data: Uint8Array, type: ProposalType): void {
-    const reason = this.#refusal(expectedTerm, data, type);
+    const reason = this.#findRefusalReason(expectedTerm, data, type);
     if (reason !== undefined) return this.#member.emit({ kind: "proposal-refused", id, reason });
     const { index, term } = this.#append(type, data);
     this.#member.emit({ kind: "proposed", id, index, term });
@@ -156,13 +156,13 @@ export class LeaderRole implements RoleBehaviour {
    */
   transferLeadership(id: number, to: MemberId): void {
     const { transfer, configuration, term } = this.#member;
-    const ended = (outcome: TransferOutcome): void =>
+    const endWith = (outcome: TransferOutcome): void =>
       this.#member.emit({ kind: "transfer-ended", id, outcome });
-    if (to === this.#member.id) return ended("done");
-    if (!isVoter(configuration, to)) return ended("not-a-voter");
-    if (!this.#established) return ended("not-established");
-    if (transfer.to !== undefined) return ended("transferring");
-    if (this.#tracker.peer(to)?.progress.state === "snapshot") return ended("not-caught-up");
+    if (to === this.#member.id) return endWith("done");
+    if (!isVoter(configuration, to)) return endWith("not-a-voter");
+    if (!this.#established) return endWith("not-established");
+    if (transfer.to !== undefined) return endWith("transferring");
+    if (this.#tracker.peer(to)?.progress.state === "snapshot") return endWith("not-caught-up");
     transfer.begin(id, to, term);
     this.#timeoutNowDue = true;
   }
@@ -177,7 +177,7 @@ export class LeaderRole implements RoleBehaviour {
     const next = (log.lastIndex + 1) as LogIndex;
     const leaveAt = this.#tick + options.electionTimeoutTicks;
     this.#tracker.reconfigure(configuration, next, this.#rounds.current, leaveAt);
-    this.#keepWitness();
+    this.#ensureWitnessPolicy();
     this.keeper?.reconfigured();
     if (!this.#member.isVoter) return this.#resign();
     if (transfer.to !== undefined && !isVoter(configuration, transfer.to)) transfer.end("not-a-voter");
@@ -215,10 +215,10 @@ export class LeaderRole implements RoleBehaviour {
     }
     if (this.keeper?.needsProof === true && this.#mayReconfigure && this.#member.transfer.to === undefined)
       this.keeper.proofAppended(this.#append("empty", EMPTY_BYTES).index);
-    const readsBegin = this.#established && this.#reads.waiting;
-    if (readsBegin || this.#heartbeatDue) {
+    const startsReadRound = this.#established && this.#reads.waiting;
+    if (startsReadRound || this.#heartbeatDue) {
       const round = this.#rounds.begin(this.#tick);
-      if (readsBegin) this.#reads.begin(round, this.#member.log.commit);
+      if (startsReadRound) this.#reads.begin(round, this.#member.log.commit);
       this.#sendHeartbeats(round);
     }
     for (const [to, peer] of this.#tracker.peers) replicate(this.#member, to, peer, this.#rounds.current);
@@ -228,15 +228,15 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   leave(): void {
-    const { own, peers } = this.#reads.drain();
-    this.#member.failReads(own, "leader-changed");
+    const { own: local, peers } = this.#reads.drain();
+    this.#member.failReads(local, "leader-changed");
     for (const read of peers) this.#answerRead(read.member, read.id, undefined);
     this.#member.log.forgetFetched();
     this.#snapshots.leave();
   }
 
-  snapshotOpened(to: MemberId, transfer: number, at: StateView): void {
-    this.#tracker.peer(to)?.snapshotOpened(transfer, at);
+  snapshotOpened(to: MemberId, transfer: number, view: StateView): void {
+    this.#tracker.peer(to)?.snapshotOpened(transfer, view);
   }
 
   snapshotClosed(to: MemberId, transfer: number): void {
@@ -253,19 +253,19 @@ export class LeaderRole implements RoleBehaviour {
    * need a snapshot.
    */
   get compactionHold(): CompactionHold {
-    let hold: CompactionHold = { index: this.#member.log.durable, bySnapshot: false };
+    let retention: CompactionHold = { index: this.#member.log.durable, bySnapshot: false };
     for (const peer of this.#tracker.peers.values()) {
-      if (!this.#rounds.sentSince(peer.ackedRound, this.#oldestTickThatCounts)) continue;
+      if (!this.#rounds.sentSince(peer.ackedRound, this.#quorumWindowStart)) continue;
       const needed = neededFrom(peer);
-      hold = {
-        index: Math.min(hold.index, needed.index) as LogIndex,
-        bySnapshot: hold.bySnapshot || needed.bySnapshot,
+      retention = {
+        index: Math.min(retention.index, needed.index) as LogIndex,
+        bySnapshot: retention.bySnapshot || needed.bySnapshot,
       };
     }
-    return hold;
+    return retention;
   }
 
-  #keepWitness(): void {
+  #ensureWitnessPolicy(): void {
     if (!this.#member.witness.wasInUse) return;
     this.keeper ??= new WitnessKeeper({
       member: this.#member,
@@ -274,7 +274,7 @@ export class LeaderRole implements RoleBehaviour {
         return state === "snapshot" ? (0 as LogIndex) : match;
       },
       answers: (voter) =>
-        this.#rounds.sentSince(this.#tracker.peer(voter)!.activeRound, this.#oldestTickThatCounts),
+        this.#rounds.sentSince(this.#tracker.peer(voter)!.activeRound, this.#quorumWindowStart),
     });
   }
 
@@ -306,7 +306,7 @@ export class LeaderRole implements RoleBehaviour {
     this.#timeoutNowDue = true; // repeated with every heartbeat, because the message may have been lost
   }
 
-  get #oldestTickThatCounts(): number {
+  get #quorumWindowStart(): number {
     return this.#tick - this.#member.options.electionTimeoutTicks;
   }
 
@@ -319,7 +319,7 @@ export class LeaderRole implements RoleBehaviour {
     return this.#established && !log.isConfigurationUnapplied(log.lastIndex);
   }
 
-  #refusal(expectedTerm: Term, data: Uint8Array, type: ProposalType): RefusalReason | undefined {
+  #findRefusalReason(expectedTerm: Term, data: Uint8Array, type: ProposalType): RefusalReason | undefined {
     const { term, options, transfer, configuration } = this.#member;
     if (expectedTerm !== term) return "wrong-term";
     if (transfer.to !== undefined) return "transferring";
@@ -352,7 +352,7 @@ export class LeaderRole implements RoleBehaviour {
     this.#transitions.follow(term, undefined);
   }
 
-  #appendAnswered(from: MemberId, message: AppendResponse): void {
+  #onAppendResponse(from: MemberId, message: AppendResponse): void {
     const { log } = this.#member;
     const peer = this.#tracker.peer(from);
     if (peer === undefined) return;
@@ -368,15 +368,15 @@ export class LeaderRole implements RoleBehaviour {
       const { hint } = outcome;
       // The terms of compacted entries are unknown, and those entries can't be sent. So the peer's hint is taken as it
       // is.
-      const isGone = hint.index < log.compacted.index;
-      const couldMatch = isGone ? hint.index : log.lastWithTermAtMost(hint.index, hint.term).index;
+      const isCompacted = hint.index < log.compacted.index;
+      const couldMatch = isCompacted ? hint.index : log.lastWithTermAtMost(hint.index, hint.term).index;
       const isNeeded = this.#ticksWithoutCommit >= STALLED_TICKS && isVoter(this.#member.configuration, from);
       peer.rejected(outcome.previous, couldMatch, isNeeded || this.#member.transfer.to === from);
     }
-    this.#roundAnswered(from, message.round);
+    this.#onRoundResponse(from, message.round);
   }
 
-  #roundAnswered(from: MemberId, round: number): void {
+  #onRoundResponse(from: MemberId, round: number): void {
     invariant(round <= this.#rounds.current, "only rounds that were sent are answered", { from, round });
     this.#tracker.peer(from)?.answeredRound(round);
     this.#confirmReads();

@@ -16,8 +16,9 @@ export function replicate(member: RaftMember, to: MemberId, peer: Peer, round: n
 }
 
 /**
- * @returns False if nothing was sent, because entries or a chain hash are being fetched or because a snapshot is
- *   needed.
+ * Sends one append to a peer.
+ *
+ * @returns False if nothing was sent, because entries or a chain hash are being fetched or because a snapshot is needed.
  */
 function sendAppend(
   member: RaftMember,

@@ -14,7 +14,7 @@ export interface RoleBehaviour {
   readonly established: boolean;
   readonly pendingReads: number;
   readonly peers: readonly PeerStatus[];
-  /** Only a leader with a witness has one. */
+  /** Decides about claims and renewals of the witness. Only a leader with a witness has one. */
   readonly keeper?: WitnessKeeper | undefined;
 
   /** Called once, after the role has started. From here on, it may change to another role. */
@@ -28,7 +28,7 @@ export interface RoleBehaviour {
   propose(id: number, expectedTerm: Term, data: Uint8Array, type: ProposalType): void;
   transferLeadership(id: number, to: MemberId): void;
   read(id: number): void;
-  /** More writes are durable. */
+  /** Called when more writes have become durable. */
   persisted(): void;
   /** A new configuration was applied and replaced `from`. */
   reconfigured(from: Configuration): void;
@@ -36,7 +36,7 @@ export interface RoleBehaviour {
   claimConfirmed(): void;
   /** Messages to `member` were lost. */
   unreachable(member: MemberId): void;
-  /** `member` was restarted. */
+  /** Called when `member` has restarted. */
   restarted(member: MemberId): void;
   /** A view of the state is open for `to`. */
   snapshotOpened(to: MemberId, transfer: number, at: StateView): void;
@@ -54,11 +54,19 @@ export interface RoleBehaviour {
 
 /** Changes of role. Each is possible from every role. */
 export interface Transitions {
-  /** @param term The current term or a newer one. */
+  /**
+   * Becomes a follower.
+   *
+   * @param term The current term or a newer one.
+   */
   follow(term: Term, leader: MemberId | undefined): void;
   /** Starts a pre-vote. */
   preCampaign(): void;
-  /** Enters the next term and asks for votes. @param transfer True if the leader asked this member to campaign. */
+  /**
+   * Enters the next term and asks for votes.
+   *
+   * @param transfer True if the leader asked this member to campaign.
+   */
   campaign(transfer: boolean): void;
   lead(): void;
 }

@@ -26,10 +26,10 @@ export function answerPreVote(
   message: PreVote,
 ): void {
   const { log } = member;
-  const willing = message.term > member.term && !isSticky(member, role);
-  const granted = willing && member.isUpToDate(message.last);
-  const unsure = willing && isUnsureAbout(member, message.last);
-  const tail = willing ? tailFor(member, message.last) : undefined;
+  const mayVote = message.term > member.term && !isSticky(member, role);
+  const granted = mayVote && member.isUpToDate(message.last);
+  const unsure = mayVote && isUnsureAbout(member, message.last);
+  const tail = mayVote ? tailFor(member, message.last) : undefined;
   member.send(from, {
     kind: "pre-vote-response",
     term: granted ? message.term : member.term,
@@ -42,10 +42,10 @@ export function answerPreVote(
 
 /** Answers a vote request of the current term. A granted or unsure vote is sent once it is durable. */
 export function answerVote(member: RaftMember, role: RoleBehaviour, from: MemberId, message: Vote): void {
-  const free = member.vote === from || (member.vote === undefined && role.leader === undefined);
-  const willing = message.transfer || !isSticky(member, role);
-  const granted = free && willing && member.isUpToDate(message.last);
-  const unsure = free && willing && isUnsureAbout(member, message.last);
+  const isVoteAvailable = member.vote === from || (member.vote === undefined && role.leader === undefined);
+  const mayVote = message.transfer || !isSticky(member, role);
+  const granted = isVoteAvailable && mayVote && member.isUpToDate(message.last);
+  const unsure = isVoteAvailable && mayVote && isUnsureAbout(member, message.last);
   if (granted || unsure) {
     member.grantVote(from);
     member.timer.restart(); // give the candidate time to win

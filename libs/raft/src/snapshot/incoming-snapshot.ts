@@ -10,7 +10,7 @@ import type { Configuration, LogIndex, MemberId, SnapshotHead, Term } from "../t
  * memory already starts after the snapshot; the write that does the same on disk is outstanding. "installing": that
  * write is durable, and the snapshot is replacing the state.
  */
-type Pending =
+type PendingSnapshot =
   | { readonly kind: "none" }
   | {
       readonly kind: "fetching" | "staged";
@@ -27,7 +27,7 @@ type Pending =
     }
   | { readonly kind: "installing"; readonly snapshot: SnapshotHead };
 
-const NONE: Pending = { kind: "none" };
+const NONE: PendingSnapshot = { kind: "none" };
 
 /**
  * A snapshot that replaces this member's state, because the leader no longer has the entries that the member needs.
@@ -41,7 +41,7 @@ const NONE: Pending = { kind: "none" };
 export class IncomingSnapshot {
   readonly #member: RaftMember;
   readonly #applier: Applier;
-  #pending: Pending = NONE;
+  #pending: PendingSnapshot = NONE;
   /**
    * True if the member can't continue from its state although the state is intact. The state is kept until a
    * snapshot replaces it, and the member may still lead.
@@ -59,12 +59,12 @@ export class IncomingSnapshot {
     return !this.#keepsState && kind !== "writing" && kind !== "installing";
   }
 
-  /** The shell asks for the leader's state, although the log is complete. */
+  /** Asks for the leader's state on behalf of the shell, although the log is complete. */
   request(): void {
     this.#isRequested = true;
   }
 
-  /** The state machine applies entries again. It may pass the requested snapshot, which would then take it back. */
+  /** Withdraws the request, because the state machine applies entries again. It may pass the requested snapshot, which would then roll it back. */
   withdrawRequest(): void {
     this.#isRequested = false;
   }
@@ -78,8 +78,9 @@ export class IncomingSnapshot {
   }
 
   /**
-   * Handles the leader's offer of a snapshot. @returns `undefined` if the snapshot is needed. Otherwise the index up
-   * to which this member has everything, as a response to the offer.
+   * Handles the leader's offer of a snapshot.
+   *
+   * @returns `undefined` if the snapshot is needed. Otherwise the index up to which this member has everything, as a response to the offer.
    */
   offered(from: MemberId, message: InstallSnapshotMessage): LogIndex | undefined {
     const { log } = this.#member;
@@ -112,7 +113,11 @@ export class IncomingSnapshot {
     return undefined;
   }
 
-  /** @param mayInstall True if this member is a follower. Otherwise it waits for the next offer. */
+  /**
+   * Handles a snapshot that is fetched and staged.
+   *
+   * @param mayInstall True if this member is a follower. Otherwise it waits for the next offer.
+   */
   staged(transfer: number, mayInstall: boolean): void {
     const pending = this.#pending;
     if (pending.kind !== "fetching" || pending.transfer !== transfer) return;
@@ -124,7 +129,7 @@ export class IncomingSnapshot {
     if (this.#pending.kind === "fetching" && this.#pending.transfer === transfer) this.#pending = NONE;
   }
 
-  /** More writes are durable. */
+  /** Starts the installation once the restart of the log is durable. */
   persisted(): void {
     const pending = this.#pending;
     if (pending.kind !== "writing" || !this.#member.isDurable(pending.writeId)) return;
@@ -133,7 +138,11 @@ export class IncomingSnapshot {
     this.#member.emit({ kind: "install-snapshot", transfer, index: snapshot.index });
   }
 
-  /** @returns The configuration of the snapshot, which now takes effect. */
+  /**
+   * Records that the snapshot has replaced the state.
+   *
+   * @returns The configuration of the snapshot, which now takes effect.
+   */
   installed(index: LogIndex): Configuration {
     const pending = this.#pending;
     invariant(
@@ -153,7 +162,7 @@ export class IncomingSnapshot {
     return this.#member.stateIsWhole && !this.#isRequested;
   }
 
-  /** If the missing entries have arrived as appends meanwhile, the snapshot is discarded. */
+  /** Restarts the log after the staged snapshot. If the missing entries have arrived as appends meanwhile, the snapshot is discarded instead. */
   #install(transfer: number, snapshot: SnapshotHead): void {
     const { log } = this.#member;
     const isBehind = this.#keepsState

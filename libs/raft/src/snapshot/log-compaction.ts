@@ -10,16 +10,16 @@ export interface CompactionHold {
   readonly bySnapshot: boolean;
 }
 
-/** Used by roles that know nothing about the other members. */
+/** The retention of a role that knows nothing about the other members: it keeps no entries for them. */
 export const NO_HOLD: CompactionHold = { index: Infinity as LogIndex, bySnapshot: false };
 
 /** While a snapshot is being sent, the log may grow to this many times its normal limit. */
 const SNAPSHOT_BYTES_FACTOR = 4;
 /**
- * Entries that a reachable member needs are kept up to this part of the state's size. A large snapshot takes minutes, so
+ * Entries that a reachable member needs are kept up to this fraction of the state's size. A large snapshot takes minutes, so
  * with a fixed limit the writes of that time would be gone, and the member would need one snapshot after another.
  */
-const NEEDED_PART_OF_STATE = 0.5;
+const RETAINED_FRACTION_OF_STATE = 0.5;
 
 /**
  * Decides how much of the log may be removed. All removed entries are applied durably. A number of entries is kept
@@ -35,19 +35,19 @@ export class LogCompaction {
     this.#member = dependencies.member;
   }
 
-  appliedDurably(index: LogIndex, hold: CompactionHold, stateBytes: number): void {
+  appliedDurably(index: LogIndex, retention: CompactionHold, stateBytes: number): void {
     const { log, options, configuration } = this.#member;
     invariant(index >= this.#durablyApplied, "the durably applied index never moves back", {
       index,
       before: this.#durablyApplied,
     });
     this.#durablyApplied = index;
-    const byEntries = Math.min(index, hold.index) - options.logKeepEntries;
-    const bytesMax = options.logKeepBytesMax * (hold.bySnapshot ? SNAPSHOT_BYTES_FACTOR : 1);
-    const byNeed = Math.max(hold.index, log.firstWithin(stateBytes * NEEDED_PART_OF_STATE) - 1);
-    const byBytes = Math.min(log.firstWithin(bytesMax) - 1, byNeed);
+    const limitByEntries = Math.min(index, retention.index) - options.logKeepEntries;
+    const bytesMax = options.logKeepBytesMax * (retention.bySnapshot ? SNAPSHOT_BYTES_FACTOR : 1);
+    const limitByPeers = Math.max(retention.index, log.firstWithin(stateBytes * RETAINED_FRACTION_OF_STATE) - 1);
+    const limitByBytes = Math.min(log.firstWithin(bytesMax) - 1, limitByPeers);
     // In repair mode the applied index may be ahead of the log and of its durable part.
-    const upTo = Math.min(index, log.commit, log.durable, Math.max(byEntries, byBytes)) as LogIndex;
+    const upTo = Math.min(index, log.commit, log.durable, Math.max(limitByEntries, limitByBytes)) as LogIndex;
     if (upTo <= Math.max(this.#requested, log.compacted.index)) return;
     this.#requested = upTo;
     this.#member.emit({ kind: "compact", upTo, configuration });

@@ -43,17 +43,17 @@ export class OutgoingSnapshots {
     // Opened only after the member has answered. For an unreachable member, views would be opened and closed again and
     // again.
     if (progress.state !== "snapshot" || !progress.answered) return;
-    const { transfer, at } = progress;
+    const { transfer, at: view } = progress;
     if (!this.#open.has(to)) {
       this.#open.set(to, transfer);
       this.#member.emit({ kind: "open-snapshot", to, transfer });
     }
-    if (at === undefined) return;
+    if (view === undefined) return;
     const { log, term } = this.#member;
-    if (at.index < log.compacted.index) return peer.snapshotClosed(this.#member.nextRequestId());
-    const chain = log.chainAt(at.index);
-    if (chain === undefined) return log.request(at.index);
-    const snapshot = { ...at, chain };
+    if (view.index < log.compacted.index) return peer.snapshotClosed(this.#member.nextRequestId());
+    const chain = log.chainAt(view.index);
+    if (chain === undefined) return log.request(view.index);
+    const snapshot = { ...view, chain };
     this.#member.send(to, { kind: "install-snapshot", term, round, transfer, snapshot });
     peer.snapshotOffered();
   }

@@ -11,7 +11,7 @@ export interface InflightLimits {
 interface SentAppend {
   readonly last: LogIndex;
   readonly bytes: number;
-  /** Its own bytes, and those that were under way when it left. */
+  /** The bytes in flight when this append was sent, including its own. */
   readonly queued: number;
   readonly tick: number;
 }
@@ -51,7 +51,11 @@ export class Inflights {
     this.#tick += 1;
   }
 
-  /** @param last The last index in the message. */
+  /**
+   * Records a sent append.
+   *
+   * @param last The last index in the message.
+   */
   add(last: LogIndex, bytes: number): void {
     invariant(!this.full, "nothing is sent while the window is full");
     this.#bytes += bytes;

@@ -35,8 +35,8 @@ export class Peer {
   #commitSent = 0 as LogIndex;
   #resendDue = false;
   /** The match index at which entries were last sent again although they might still arrive. */
-  #hurriedAt: LogIndex | undefined;
-  /** True if it gets only as many bytes as its link carries. See `pace.ts`. */
+  #resentEarlyAt: LogIndex | undefined;
+  /** True if the member gets only as many bytes as its link carries. See `pace.ts`. */
   isPaced = false;
 
   /**
@@ -94,7 +94,7 @@ export class Peer {
     );
   }
 
-  /** The limit that its link sets for one append. */
+  /** The size limit that the member's link sets for one append. */
   get appendBytesMax(): number {
     const progress = this.#progress;
     return this.isPaced && progress.state === "replicate"
@@ -151,7 +151,7 @@ export class Peer {
     this.#commitSent = Math.max(this.#commitSent, Math.min(commit, last)) as LogIndex;
   }
 
-  /** The member holds everything up to `match`. Late and repeated answers change nothing. */
+  /** The member holds everything up to `match`. Late and repeated responses change nothing. */
   accepted(match: LogIndex): void {
     const progress = this.#progress;
     progress.match = Math.max(progress.match, match) as LogIndex;
@@ -172,16 +172,16 @@ export class Peer {
    * The member has no entry that matches the one at `previous`.
    *
    * @param couldMatch The last index at which the two logs could match.
-   * @param isAwaited Writes may be waiting for this member. It then gets the entries again at once, but only one time, to spare a slow link.
+   * @param isUrgent Writes may be waiting for this member. It then gets the entries again at once, but only one time, to spare a slow link.
    */
-  rejected(previous: LogIndex, couldMatch: LogIndex, isAwaited = false): void {
+  rejected(previous: LogIndex, couldMatch: LogIndex, isUrgent = false): void {
     const progress = this.#progress;
     if (progress.state === "snapshot") return;
     if (progress.state === "replicate") {
       // A small append can overtake a large one on another connection. If entries are really lost, each heartbeat brings a new rejection.
       if (this.isPaced && progress.inflights.mayStillArrive) {
-        if (!isAwaited || this.#hurriedAt === progress.match) return;
-        if (previous > progress.match) this.#hurriedAt = progress.match;
+        if (!isUrgent || this.#resentEarlyAt === progress.match) return;
+        if (previous > progress.match) this.#resentEarlyAt = progress.match;
       }
       if (previous > progress.match) this.probe(); // else stale: it has that entry by now
       return;
@@ -200,8 +200,9 @@ export class Peer {
   }
 
   /**
-   * The leader no longer has the entries that the member needs, or the member's state is corrupt. @param next The
-   * first entry that it needs.
+   * Switches to the state "snapshot", because the leader no longer has the entries that the member needs, or the member's state is corrupt.
+   *
+   * @param next The first entry that the member needs.
    */
   needSnapshot(transfer: number, next: LogIndex): void {
     if (this.#progress.state === "snapshot") return;
@@ -210,10 +211,10 @@ export class Peer {
     this.#resendDue = false;
   }
 
-  /** The view `transfer` is open and shows the state after `at`. */
-  snapshotOpened(transfer: number, at: StateView): void {
+  /** The view `transfer` is open, and `view` is its position. */
+  snapshotOpened(transfer: number, view: StateView): void {
     const progress = this.#progress;
-    if (progress.state === "snapshot" && progress.transfer === transfer) this.#progress = { ...progress, at };
+    if (progress.state === "snapshot" && progress.transfer === transfer) this.#progress = { ...progress, at: view };
   }
 
   snapshotOffered(): void {

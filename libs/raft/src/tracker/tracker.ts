@@ -59,7 +59,7 @@ export class Tracker {
     this.#addPeers(next, round);
   }
 
-  /** Also drops removed members whose time is over. */
+  /** Counts one tick for all peers, and drops removed members whose grace period is over. */
   tick(tick: number): void {
     for (const peer of this.#peers.values()) peer.tick();
     for (const [member, leaveAt] of this.#leaving) {
@@ -69,7 +69,11 @@ export class Tracker {
     }
   }
 
-  /** The last index that a quorum holds durably. @param durable The leader's own durable index, not its last index. */
+  /**
+   * Returns the last index that a quorum holds durably.
+   *
+   * @param durable The leader's own durable index, not its last index.
+   */
   quorumMatch(durable: LogIndex): LogIndex {
     return this.#quorum(durable, (peer) => peer.match) as LogIndex;
   }
@@ -95,9 +99,9 @@ export class Tracker {
     return best;
   }
 
-  #quorum(own: number, valueOf: (peer: Peer) => number): number {
+  #quorum(ownValue: number, valueOf: (peer: Peer) => number): number {
     const reached = (member: MemberId): number => {
-      if (member === this.#self) return own;
+      if (member === this.#self) return ownValue;
       const peer = this.#peers.get(member);
       return peer === undefined ? 0 : valueOf(peer);
     };

@@ -3,47 +3,45 @@ import { RAFT_DEFAULTS, type RaftOptions } from "../../src/options";
 import type { Configuration, MemberId } from "../../src/types";
 
 /**
- * Probabilities of faults. Each seed draws its own mix: with all faults at once, a cluster hardly ever makes progress.
+ * Probabilities of faults. Each seed picks its own mix: with all faults at once, a cluster hardly ever makes progress.
  */
 export interface FaultMix {
   readonly loss: number;
   readonly duplication: number;
   readonly reordering: number;
-  /** Share of messages that the network delivers very late, as a paused broker does. */
+  /** The fraction of messages that the network delivers very late, as a paused broker does. */
   readonly delay: number;
   /** Probabilities per step. */
   readonly crash: number;
   readonly partition: number;
   readonly pause: number;
   readonly diskStall: number;
-  /**
-   * Share of steps that are ticks. With many ticks, elections are frequent; with few, much happens within one term.
-   */
+  /** The percentage of steps that are ticks. With many ticks, elections are frequent; with few, much happens within one term. */
   readonly tick: number;
   readonly diskSpeed: number;
-  /** Share of inputs that change the membership, and that transfer the leadership. */
+  /** The fraction of inputs that change the membership, and of those that transfer the leadership. */
   readonly change: number;
   readonly transfer: number;
   /** True if most changes remove a member. */
   readonly shrinks: boolean;
-  /** Share of crashes that happen between two messages of a turn, and that lose the state although it was synced. */
+  /** The fraction of crashes that happen between two messages of a turn, and of those that lose the state although it was synced. */
   readonly midTurn: number;
   readonly damage: number;
-  /** Share of crashes that lose the end of the log although it was synced. */
+  /** The fraction of crashes that lose the end of the log although it was synced. */
   readonly rot: number;
-  /** Share of inputs that tell a member that its leader is gone. */
+  /** The fraction of inputs that tell a member that its leader is gone. */
   readonly emit: number;
-  /** Share of inputs that make a member fail at its next entry, let it ask for a snapshot, or cure it. */
+  /** The fraction of inputs that make a member fail at its next entry, let it ask for a snapshot, or unblock it. */
   readonly hold: number;
-  /** Share of changes of the membership that come with a held or corrupt voter, and with a cut. */
+  /** The fraction of membership changes that come with a blocked or corrupt voter, and with a network partition. */
   readonly upset: number;
-  /** True if disks are corrupt even when the cluster needs them. It may then stand still, but must do nothing wrong. */
+  /** True if disks are corrupted even when the cluster needs them. It may then stall, but must do nothing wrong. */
   readonly isReckless: boolean;
 }
 
 export function drawFaultMix(prng: Prng): FaultMix {
-  const sometimes = (chance: number, most: number): number =>
-    randomChance(prng, chance) ? (most * randomInteger(prng, 1, 100)) / 100 : 0;
+  const sometimes = (chance: number, max: number): number =>
+    randomChance(prng, chance) ? (max * randomInteger(prng, 1, 100)) / 100 : 0;
   return {
     loss: sometimes(0.5, 0.3),
     duplication: sometimes(0.5, 0.3),
@@ -68,27 +66,27 @@ export function drawFaultMix(prng: Prng): FaultMix {
   };
 }
 
-/** Draws the members: voters and learners of the first configuration, and members that only a change can add. */
+/** Picks the members: voters and learners of the first configuration, and members that only a change can add. */
 export function drawMembers(
   prng: Prng,
   mix: FaultMix,
-  object?: string,
+  witnessKey?: string,
 ): { ids: MemberId[]; configuration: Configuration } {
   const sizes = mix.change > 0 ? [1, 2, 2, 3, 3, 4, 4, 5] : [1, 2, 3, 3, 3, 4, 5, 5];
-  const size = randomPick(prng, object === undefined ? sizes : [2, 2, 4]);
+  const size = randomPick(prng, witnessKey === undefined ? sizes : [2, 2, 4]);
   const spare = mix.change > 0 ? randomInteger(prng, 1, 3) : 0;
-  const learners = object === undefined && size >= 4 && randomChance(prng, 0.3) ? 1 : 0;
-  const ids = Array.from({ length: size + spare }, (_, at) => BigInt(at + 1) as MemberId);
+  const learners = witnessKey === undefined && size >= 4 && randomChance(prng, 0.3) ? 1 : 0;
+  const ids = Array.from({ length: size + spare }, (_, index) => BigInt(index + 1) as MemberId);
   const configuration = {
     incoming: ids.slice(0, size - learners),
     outgoing: [],
     learners: ids.slice(size - learners, size),
-    ...(object !== undefined && { incomingObject: object }),
+    ...(witnessKey !== undefined && { incomingObject: witnessKey }),
   };
   return { ids, configuration };
 }
 
-/** Draws limits that are mostly small enough to be reached. */
+/** Picks random limits that are mostly small enough to be reached. */
 export function drawLimits(prng: Prng): Omit<RaftOptions, "memberId"> & { readonly tailMax: number } {
   return {
     ...RAFT_DEFAULTS,

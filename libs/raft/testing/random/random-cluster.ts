@@ -31,7 +31,7 @@ const CHANGE_STEPS = 150;
 
 /**
  * A cluster driven by one seed. Messages are lost, repeated and reordered; members stall, pause, crash, lose
- * data and are held at entries; an operator changes the membership. A checker sees every effect.
+ * data and are blocked at entries; an operator changes the membership. A checker sees every effect.
  */
 export class RandomCluster {
   readonly prng: Prng;
@@ -51,7 +51,7 @@ export class RandomCluster {
   readonly #configurations = new Map<MemberId, Configuration>();
   readonly #wasLeader = new Set<MemberId>();
   #steps = 0;
-  #cutAt = 0;
+  #partitionAtStep = 0;
   #effects: RaftEffect[] = [];
   #failed = false;
 
@@ -105,7 +105,7 @@ export class RandomCluster {
   arrive(message: InTransit): void {
     const receiver = this.members.find(({ id }) => id === message.to)!;
     if (!receiver.running) return;
-    if (this.#waits(this.#pausedUntil, receiver)) return this.network.delay(message);
+    if (this.#isSuspended(this.#pausedUntil, receiver)) return this.network.delay(message);
     const { from, incarnation } = message;
     this.step(receiver, { kind: "receive", from, incarnation, message: message.message });
   }
@@ -127,17 +127,17 @@ export class RandomCluster {
     const effects = this.#effects;
     this.#effects = [];
     const status = member.raft.status();
-    this.#noteChange(member.id, status);
+    this.#recordConfigurationChange(member.id, status);
     if (member.isHeld && status.established) this.occurrences.note("held member leads");
     this.witness?.observe(member, status, effects);
-    let room = messagesMax;
+    let messagesLeft = messagesMax;
     for (const effect of effects) {
-      this.#noteEffect(status.role, effect);
+      this.#recordEffect(status.role, effect);
       this.crashes.observe(member, effect);
       if (effect.kind === "proposal-refused") this.checker.commandRefused(`command-${effect.id}`);
       if (effect.kind !== "send") continue;
-      this.network.send(member.id, member.disk.incarnation, effect.envelopes.slice(0, room));
-      room = Math.max(0, room - effect.envelopes.length);
+      this.network.send(member.id, member.disk.incarnation, effect.envelopes.slice(0, messagesLeft));
+      messagesLeft = Math.max(0, messagesLeft - effect.envelopes.length);
     }
     const before = this.checker.committedIndex;
     this.checker.observed(member, status, effects, this.members);
@@ -159,24 +159,24 @@ export class RandomCluster {
   #randomStep(): void {
     this.#steps += 1;
     const { prng, mix } = this;
-    if (this.#steps === this.#cutAt) return this.#part();
+    if (this.#steps === this.#partitionAtStep) return this.#partition();
     const member = randomPick(prng, this.members);
     if (this.#steps % 10 === 0 && this.network.isCut && this.crashes.isChanging)
-      this.members.forEach((each) => this.#noteStateInCut(each));
-    if (this.crashes.isRetired(member) || this.#waits(this.#pausedUntil, member)) return;
+      this.members.forEach((each) => this.#recordStateInPartition(each));
+    if (this.crashes.isRetired(member) || this.#isSuspended(this.#pausedUntil, member)) return;
     if (!member.running) {
       if (randomChance(prng, 0.05)) this.start(member);
       return;
     }
     if (randomChance(prng, mix.crash)) return this.crashes.crash(member);
-    if (randomChance(prng, mix.partition)) return this.#part();
-    if (randomChance(prng, mix.pause)) return this.#wait(this.#pausedUntil, member);
-    if (randomChance(prng, mix.diskStall)) return this.#wait(this.#stalledUntil, member);
+    if (randomChance(prng, mix.partition)) return this.#partition();
+    if (randomChance(prng, mix.pause)) return this.#suspend(this.#pausedUntil, member);
+    if (randomChance(prng, mix.diskStall)) return this.#suspend(this.#stalledUntil, member);
     if (randomInteger(prng, 0, 99) < mix.tick) return this.step(member, { kind: "tick" });
     if (randomChance(prng, mix.change)) return this.#change(member);
     if (randomChance(prng, mix.transfer)) return this.operator.transfer(member);
-    if (randomChance(prng, mix.emit)) return this.#noticeLoss(member);
-    if (randomChance(prng, mix.hold)) return this.#holdOrCure(member);
+    if (randomChance(prng, mix.emit)) return this.#reportLeaderLost(member);
+    if (randomChance(prng, mix.hold)) return this.#blockOrUnblock(member);
     if (this.witness !== undefined && randomChance(prng, 0.1)) return this.witness.randomStep(member);
     const choice = randomInteger(prng, 0, 99);
     if (choice < 6) this.operator.propose(member);
@@ -185,45 +185,45 @@ export class RandomCluster {
     else if (choice < 71)
       this.step(member, { kind: "unreachable", member: randomPick(prng, this.members).id });
     else if (choice < 72) this.crashes.retire(member);
-    else if (randomChance(prng, mix.diskSpeed) && !this.#waits(this.#stalledUntil, member))
-      for (let left = randomInteger(prng, 1, 8); left > 0 && !this.#failed; left -= 1) this.#work(member);
+    else if (randomChance(prng, mix.diskSpeed) && !this.#isSuspended(this.#stalledUntil, member))
+      for (let left = randomInteger(prng, 1, 8); left > 0 && !this.#failed; left -= 1) this.#completeRandomIo(member);
   }
 
-  /** By chance alone, a change, a member in a rare state and a cut would hardly ever meet. */
+  /** Changes the membership, sometimes together with a fault. By chance alone, a change, a member in a rare state and a partition would hardly ever coincide. */
   #change(member: SimulatedMember): void {
     const { prng } = this;
     const { established, configuration } = member.raft.status();
-    if (established && this.#cutAt < this.#steps && randomChance(prng, this.mix.upset)) {
+    if (established && this.#partitionAtStep < this.#steps && randomChance(prng, this.mix.upset)) {
       const id = randomPick(prng, configuration.incoming);
-      this.#upset(this.members.find((each) => each.id === id)!);
+      this.#injectFaultDuringChange(this.members.find((each) => each.id === id)!);
     }
     if (!this.#failed) this.operator.change(member);
   }
 
-  #upset(victim: SimulatedMember): void {
-    const isHeld = randomChance(this.prng, 0.5);
+  #injectFaultDuringChange(victim: SimulatedMember): void {
+    const blocksApply = randomChance(this.prng, 0.5);
     // A repair is over in a few steps.
-    this.#cutAt = this.#steps + randomInteger(this.prng, 1, isHeld ? CHANGE_STEPS : CHANGE_STEPS / 10);
-    if (isHeld) return victim.failNextEntry();
+    this.#partitionAtStep = this.#steps + randomInteger(this.prng, 1, blocksApply ? CHANGE_STEPS : CHANGE_STEPS / 10);
+    if (blocksApply) return victim.failNextEntry();
     if (!victim.running) return;
     this.crashes.crash(victim, 0.8);
     if (!this.#failed) this.start(victim);
   }
 
-  #holdOrCure(member: SimulatedMember): void {
+  #blockOrUnblock(member: SimulatedMember): void {
     if (!member.isHeld) member.failNextEntry();
     else if (randomChance(this.prng, 0.5)) this.cure(member);
     else this.step(member, { kind: "snapshot-wanted" });
   }
 
-  #work(member: SimulatedMember): void {
+  #completeRandomIo(member: SimulatedMember): void {
     this.guard(member, () => {
-      const what = randomInteger(this.prng, 0, 19);
-      if (what < 7) member.completeWrite();
-      else if (what < 12) member.completeApply();
-      else if (what < 14) member.completeFetch();
-      else if (what < 17) this.snapshotWork(member, !randomChance(this.prng, 0.2));
-      else if (what < 18 && randomChance(this.prng, 0.1)) member.giveUpViews();
+      const choice = randomInteger(this.prng, 0, 19);
+      if (choice < 7) member.completeWrite();
+      else if (choice < 12) member.completeApply();
+      else if (choice < 14) member.completeFetch();
+      else if (choice < 17) this.snapshotWork(member, !randomChance(this.prng, 0.2));
+      else if (choice < 18 && randomChance(this.prng, 0.1)) member.giveUpViews();
       else if (member.raft.status().stateIsWhole) this.crashes.syncState(member);
     });
   }
@@ -234,7 +234,7 @@ export class RandomCluster {
   }
 
   /** Tells a member that its leader is gone (true or not, perhaps late) or that it must campaign. */
-  #noticeLoss(member: SimulatedMember): void {
+  #reportLeaderLost(member: SimulatedMember): void {
     const { prng } = this;
     const { role, leader, term: current } = member.raft.status();
     const term = (randomChance(prng, 0.1) ? Math.max(0, current - 1) : current) as Term;
@@ -249,7 +249,7 @@ export class RandomCluster {
       this.occurrences.note("campaign at once");
   }
 
-  #part(): void {
+  #partition(): void {
     const leader = this.members.find((member) => member.running && member.raft.status().role === "leader");
     this.network.part(
       this.members.map(({ id }) => id),
@@ -257,11 +257,11 @@ export class RandomCluster {
     );
   }
 
-  #wait(until: Map<MemberId, number>, member: SimulatedMember): void {
+  #suspend(until: Map<MemberId, number>, member: SimulatedMember): void {
     until.set(member.id, this.#steps + randomInteger(this.prng, 1, PAUSE_STEPS_MAX));
   }
 
-  #waits(until: ReadonlyMap<MemberId, number>, { id }: SimulatedMember): boolean {
+  #isSuspended(until: ReadonlyMap<MemberId, number>, { id }: SimulatedMember): boolean {
     return (until.get(id) ?? 0) > this.#steps;
   }
 
@@ -271,7 +271,7 @@ export class RandomCluster {
     this.#stalledUntil.clear();
   }
 
-  #noteChange(id: MemberId, { configuration, role }: RaftStatus): void {
+  #recordConfigurationChange(id: MemberId, { configuration, role }: RaftStatus): void {
     const before = this.#configurations.get(id);
     this.#configurations.set(id, configuration);
     if (before !== undefined && before !== configuration) {
@@ -285,18 +285,18 @@ export class RandomCluster {
     else this.#wasLeader.delete(id);
   }
 
-  #noteStateInCut(member: SimulatedMember): void {
+  #recordStateInPartition(member: SimulatedMember): void {
     if (!member.running) return;
     const { occurrences } = this;
-    const { repairUntil, stateIsWhole } = member.raft.status();
+    const { repairUntil, stateIsWhole: isStateIntact } = member.raft.status();
     if (member.isHeld) occurrences.note("change and cut, while a member is held");
     if (repairUntil !== undefined) occurrences.note("change and cut, while a member is in repair");
-    if (!stateIsWhole) occurrences.note("change and cut, while a member is damaged");
+    if (!isStateIntact) occurrences.note("change and cut, while a member is damaged");
     if ([...member.snapshotWork].some(({ kind }) => kind === "fetch-snapshot"))
       occurrences.note("change and cut, while a member fetches a snapshot");
   }
 
-  #noteEffect(role: Role, effect: RaftEffect): void {
+  #recordEffect(role: Role, effect: RaftEffect): void {
     const { occurrences } = this;
     switch (effect.kind) {
       case "leadership":

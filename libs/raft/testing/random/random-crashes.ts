@@ -52,9 +52,9 @@ export class RandomCrashes {
   /**
    * Crashes a member at any point of a turn. A random part of its outstanding writes has reached the disk.
    *
-   * @param harm The chance that it loses its state, and the chance that it loses entries. Default: those of the seed.
+   * @param lossChance The chance that it loses its state, and the chance that it loses entries. Default: those of the seed.
    */
-  crash(member: SimulatedMember, harm?: number): void {
+  crash(member: SimulatedMember, lossChance?: number): void {
     const { prng, mix, occurrences } = this.#cluster;
     if (randomChance(prng, mix.midTurn)) this.#lastTurn(member);
     if (this.#cluster.failed) return;
@@ -67,13 +67,13 @@ export class RandomCrashes {
     member.reachDisk(counts);
     // The state machine's own writes are not synced either, so it restarts at any earlier applied index.
     const durable = Math.min(this.#durablyApplied.get(member.id) ?? 0, member.disk.applied);
-    const isLost = durable > 0 && this.#damages(member, harm ?? mix.damage);
+    const isLost = durable > 0 && this.#shouldCorrupt(member, lossChance ?? mix.damage);
     const applied = isLost ? 0 : randomInteger(prng, durable, member.disk.applied);
     member.crash(applied as LogIndex);
     this.#durablyApplied.set(member.id, member.disk.applied);
     if (this.#isStateDamaged(member)) occurrences.note("damaged state");
     const { entries } = member.disk;
-    if (entries.length === 0 || !this.#damages(member, harm ?? mix.rot)) return;
+    if (entries.length === 0 || !this.#shouldCorrupt(member, lossChance ?? mix.rot)) return;
     occurrences.note("lost entries");
     member.disk.lose(randomInteger(prng, 1, Math.min(entries.length, 20)));
   }
@@ -85,11 +85,11 @@ export class RandomCrashes {
   retire(member: SimulatedMember): void {
     const { index, configuration } = this.#cluster.checker.newest;
     if (membersOf(configuration).includes(member.id) || this.isChanging || index === 0) return;
-    const knowing = this.#cluster.members.filter(({ disk }) => disk.configurationIndex >= index);
+    const informedMembers = this.#cluster.members.filter(({ disk }) => disk.configurationIndex >= index);
     if (
       !isQuorum(
         configuration,
-        knowing.map(({ id }) => id),
+        informedMembers.map(({ id }) => id),
       )
     )
       return;
@@ -112,12 +112,12 @@ export class RandomCrashes {
 
   /** True if the intact members are a majority: otherwise no leader could be elected. */
   canLead(configuration: Configuration, without: readonly SimulatedMember[] = []): boolean {
-    const whole = this.#cluster.members.filter(
+    const intactMembers = this.#cluster.members.filter(
       (member) => !this.isDamaged(member) && !without.includes(member),
     );
     return isQuorum(
       configuration,
-      whole.map(({ id }) => id),
+      intactMembers.map(({ id }) => id),
     );
   }
 
@@ -142,7 +142,7 @@ export class RandomCrashes {
     this.#cluster.guard(member, () => member.step(input), messagesMax);
   }
 
-  #damages(member: SimulatedMember, chance: number): boolean {
+  #shouldCorrupt(member: SimulatedMember, chance: number): boolean {
     const { prng, mix } = this.#cluster;
     if (!randomChance(prng, chance)) return false;
     if (this.#canSpare(member)) return true;
@@ -157,12 +157,12 @@ export class RandomCrashes {
   #canSpare(member: SimulatedMember): boolean {
     const { newest } = this.#cluster.checker;
     const voters = membersOf(newest.configuration);
-    const isKnown = this.#cluster.members.every(
+    const isConfigurationKnown = this.#cluster.members.every(
       ({ id, disk }) => !voters.includes(id) || disk.configurationIndex >= newest.index,
     );
     // A half commits entries that no majority holds.
     if (this.#cluster.claims?.get(newest.configuration.incomingObject ?? "")?.includes(member.id) === true)
       return false;
-    return isKnown && !this.isChanging && this.canLead(newest.configuration, [member]);
+    return isConfigurationKnown && !this.isChanging && this.canLead(newest.configuration, [member]);
   }
 }

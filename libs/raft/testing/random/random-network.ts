@@ -45,20 +45,20 @@ export class RandomNetwork {
     if (this.#late.length > 0 && randomChance(this.#prng, Math.max(delay, 0.01) / 2))
       arriving.push(...this.#late.splice(randomInteger(this.#prng, 0, this.#late.length - 1), 1));
     const count = this.#inTransit.length;
-    if (count === 0) return this.#passable(arriving);
-    const at = randomChance(this.#prng, reordering) ? randomInteger(this.#prng, 0, count - 1) : 0;
-    const message = this.#inTransit[at]!;
-    if (!randomChance(this.#prng, duplication)) this.#inTransit.splice(at, 1);
+    if (count === 0) return this.#dropBlocked(arriving);
+    const index = randomChance(this.#prng, reordering) ? randomInteger(this.#prng, 0, count - 1) : 0;
+    const message = this.#inTransit[index]!;
+    if (!randomChance(this.#prng, duplication)) this.#inTransit.splice(index, 1);
     if (randomChance(this.#prng, delay)) this.delay(message);
     else if (!randomChance(this.#prng, loss)) arriving.push(message);
-    return this.#passable(arriving);
+    return this.#dropBlocked(arriving);
   }
 
   /** Returns all messages in transit, without any faults. */
   takeAll(): InTransit[] {
     const messages = this.#inTransit;
     this.#inTransit = [];
-    return this.#passable(messages);
+    return this.#dropBlocked(messages);
   }
 
   get isCut(): boolean {
@@ -70,19 +70,19 @@ export class RandomNetwork {
   }
 
   /** Removes all partitions, isolates one member, or blocks some single directions. */
-  part(members: readonly MemberId[], alone: MemberId): void {
+  part(members: readonly MemberId[], isolated: MemberId): void {
     this.heal();
     const kind = randomInteger(this.#prng, 0, 2);
     if (kind === 0) return;
     for (const from of members) {
       for (const to of members) {
-        const cut = kind === 1 ? from === alone || to === alone : randomChance(this.#prng, 0.3);
-        if (cut) this.#blocked.add(`${from}>${to}`);
+        const isBlocked = kind === 1 ? from === isolated || to === isolated : randomChance(this.#prng, 0.3);
+        if (isBlocked) this.#blocked.add(`${from}>${to}`);
       }
     }
   }
 
-  #passable(messages: readonly InTransit[]): InTransit[] {
+  #dropBlocked(messages: readonly InTransit[]): InTransit[] {
     return messages.filter(({ from, to }) => !this.#blocked.has(`${from}>${to}`));
   }
 }

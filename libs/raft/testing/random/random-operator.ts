@@ -62,21 +62,21 @@ export class RandomOperator {
     const { role, configuration } = member.raft.status();
     if (role !== "leader" && !randomChance(prng, 0.1)) return;
     // A change without an object removes the witness, and the next one sets it again.
-    const object = this.store !== undefined && randomChance(prng, 0.9) ? this.store.create() : undefined;
-    if (this.store !== undefined && randomChance(prng, 0.3)) return this.renew(member, object);
-    const change = this.#drawChange(member);
+    const witnessKey = this.store !== undefined && randomChance(prng, 0.9) ? this.store.create() : undefined;
+    if (this.store !== undefined && randomChance(prng, 0.3)) return this.renew(member, witnessKey);
+    const change = this.#randomChange(member);
     if (change === undefined) return;
     // Otherwise most clusters would shrink to one member, which tests little.
     const isSmall = configuration.incoming.length <= 2;
     if (change.kind === "remove" && isSmall && !mix.shrinks && randomChance(prng, 0.8)) return;
-    const result = changeConfiguration(configuration, change, object);
+    const result = changeConfiguration(configuration, change, witnessKey);
     if (result.ok && !crashes.canLead(result.configuration)) return;
-    this.#proposeChange(member, configurationData(change, object));
+    this.#proposeChange(member, configurationData(change, witnessKey));
   }
 
-  renew(member: SimulatedMember, object: string | undefined): void {
+  renew(member: SimulatedMember, witnessKey: string | undefined): void {
     const voters = member.raft.status().configuration.incoming;
-    this.#proposeChange(member, configurationData({ kind: "switch", voters }, object));
+    this.#proposeChange(member, configurationData({ kind: "switch", voters }, witnessKey));
   }
 
   #proposeChange(member: SimulatedMember, data: Uint8Array): void {
@@ -85,8 +85,8 @@ export class RandomOperator {
     this.#cluster.step(member, { kind: "propose-configuration", id, expectedTerm: term, data });
   }
 
-  /** `undefined` if no member is left that could be added. */
-  #drawChange(leader: SimulatedMember): ConfigurationChange | undefined {
+  /** Picks a random change. Returns `undefined` if no member is left that could be added. */
+  #randomChange(leader: SimulatedMember): ConfigurationChange | undefined {
     const { prng, mix, members, crashes } = this.#cluster;
     const { configuration } = leader.raft.status();
     const candidates = members.filter((member) => !crashes.isRetired(member)).map(({ id }) => id);

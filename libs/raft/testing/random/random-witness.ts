@@ -8,17 +8,14 @@ import type { WitnessAnswer, WitnessRequest, WitnessStore } from "../witness-sto
 import type { OperatedCluster, RandomOperator } from "./random-operator";
 
 /** A request on its way to the store, or a response on its way back. */
-interface UnderWay {
+interface InFlightMessage {
   readonly member: SimulatedMember;
   readonly message: WitnessRequest | WitnessAnswer;
 }
 
-/**
- * The way to the witness's store, and the shell's share of the protocol. Requests and answers are lost, late and repeated, also across a
- * crash of their member, and somebody deletes objects.
- */
+/** Simulates the link to the witness's store, and the shell's part of the protocol. Requests and responses are lost, late and repeated, also across a crash of their member, and somebody deletes objects. */
 export class RandomWitness {
-  readonly #underWay: UnderWay[] = [];
+  readonly #inFlight: InFlightMessage[] = [];
   readonly #lossChance: number;
   readonly #deletionChance: number;
 
@@ -32,7 +29,7 @@ export class RandomWitness {
 
   observe(member: SimulatedMember, status: RaftStatus, effects: readonly RaftEffect[]): void {
     for (const message of effects)
-      if (message.kind === "ask-witness") this.#underWay.push({ member, message });
+      if (message.kind === "ask-witness") this.#inFlight.push({ member, message });
     const { configuration, witness, peers } = status;
     if (witness === undefined) return;
     const { occurrences, checker } = this.cluster;
@@ -52,8 +49,8 @@ export class RandomWitness {
     if (randomChance(prng, 0.02))
       return this.cluster.step(member, { kind: "member-stops", member: randomPick(prng, members).id });
     if (randomChance(prng, 0.3)) return this.renewIfDue(member);
-    for (let left = 3; left > 0 && this.#underWay.length > 0 && !this.cluster.failed; left -= 1)
-      this.#moveAny();
+    for (let left = 3; left > 0 && this.#inFlight.length > 0 && !this.cluster.failed; left -= 1)
+      this.#deliverRandom();
   }
 
   renewIfDue(member: SimulatedMember): void {
@@ -62,33 +59,37 @@ export class RandomWitness {
     this.cluster.operator.renew(member, this.store.create());
   }
 
-  /** Moves all requests and answers on, without faults. @returns False if there was none. */
+  /**
+   * Delivers all requests and responses, without faults.
+   *
+   * @returns False if there was none.
+   */
   drain(): boolean {
-    const all = this.#underWay.splice(0);
-    for (const each of all) if (!this.cluster.failed) this.#move(each);
+    const all = this.#inFlight.splice(0);
+    for (const each of all) if (!this.cluster.failed) this.#deliver(each);
     return all.length > 0;
   }
 
-  #moveAny(): void {
+  #deliverRandom(): void {
     const { prng, occurrences } = this.cluster;
-    const at = randomInteger(prng, 0, this.#underWay.length - 1);
-    const { member, message } = this.#underWay[at]!;
-    if (!randomChance(prng, 0.1)) this.#underWay.splice(at, 1);
-    if (!randomChance(prng, this.#lossChance)) return this.#move({ member, message });
+    const index = randomInteger(prng, 0, this.#inFlight.length - 1);
+    const { member, message } = this.#inFlight[index]!;
+    if (!randomChance(prng, 0.1)) this.#inFlight.splice(index, 1);
+    if (!randomChance(prng, this.#lossChance)) return this.#deliver({ member, message });
     if (message.kind === "witness-answered" && message.state.kind === "claimed")
       occurrences.note("news of a claim lost");
-    this.#move({
+    this.#deliver({
       member,
       message: { kind: "witness-answered", object: message.object, state: { kind: "unknown" } },
     });
   }
 
-  #move({ member, message }: UnderWay): void {
+  #deliver({ member, message }: InFlightMessage): void {
     if (message.kind === "witness-answered")
       return member.running ? this.cluster.step(member, message) : undefined;
     const winner = this.store.claims.get(message.object);
     if (winner !== undefined && message.claim?.some((id) => !winner.includes(id)) === true)
       this.cluster.occurrences.note("claim refused");
-    this.#underWay.push({ member, message: this.store.answer(message) });
+    this.#inFlight.push({ member, message: this.store.answer(message) });
   }
 }

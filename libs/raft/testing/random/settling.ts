@@ -23,7 +23,7 @@ export interface SettlingCluster extends OperatedCluster {
 /** The time in which a healthy cluster must elect a leader, commit and catch up: at least seven election timeouts. */
 const SETTLE_TICKS = 60;
 const PROPOSE_AT_TICK = 40;
-const GIVE_UP_VIEWS_AT_TICK = 20;
+const CLOSE_VIEWS_AT_TICK = 20;
 /** More than the pause between two reads of an object and the longest wait for a renewal together. */
 const RENEWAL_TICKS = 600;
 /** The maximum number of message rounds within a tick. More means that members answer each other forever. */
@@ -31,35 +31,35 @@ const ROUNDS_MAX = 2000;
 
 /**
  * Ends all faults and checks that the cluster works again. First only a majority is running, if possible, then all
- * members. At last all of them are held, or with a witness half of them are lost.
+ * members. At last all of them are blocked at an entry, or with a witness half of them are lost.
  */
 export function settle(cluster: SettlingCluster): void {
   cluster.network.heal();
   cluster.release();
   for (const member of cluster.members) if (!cluster.failed) cluster.cure(member);
-  if (cluster.crashes.mayBeStuck) return void work(cluster, cluster.members);
-  const frozen = drawMinority(cluster);
-  if (frozen.length > 0) {
-    const active = cluster.members.filter((member) => !frozen.includes(member));
-    for (const member of frozen) if (member.running) cluster.crashes.crash(member);
+  if (cluster.crashes.mayBeStuck) return void runUntilCommit(cluster, cluster.members);
+  const stopped = randomMinority(cluster);
+  if (stopped.length > 0) {
+    const active = cluster.members.filter((member) => !stopped.includes(member));
+    for (const member of stopped) if (member.running) cluster.crashes.crash(member);
     if (cluster.failed) return;
-    const leader = work(cluster, active);
+    const leader = runUntilCommit(cluster, active);
     if (cluster.failed) return;
     if (leader === undefined)
-      return cluster.checker.breach("liveness", `no decision without ${namesOf(frozen)}`);
+      return cluster.checker.breach("liveness", `no decision without ${namesOf(stopped)}`);
     cluster.occurrences.note("decided without a minority");
   }
-  const leader = work(cluster, cluster.members);
+  const leader = runUntilCommit(cluster, cluster.members);
   if (cluster.failed) return;
   if (leader === undefined)
     return cluster.checker.breach("liveness", "no decision after all faults have ended");
   expectAgreement(cluster, leader);
   if (cluster.witness !== undefined) return expectEitherHalfDecides(cluster, cluster.witness, leader);
   // A real start loads all uncommitted entries.
-  if (cluster.limits.tailMax > 3) expectHeldClusterDecides(cluster, leader);
+  if (cluster.limits.tailMax > 3) expectBlockedClusterDecides(cluster, leader);
 }
 
-/** The leader must come to report a reserve. From that very moment, any half must be able to go on alone, even after a power cut. */
+/** Checks that the leader comes to report fault tolerance. From that very moment, either half must be able to go on alone, even after a power cut. */
 function expectEitherHalfDecides(
   cluster: SettlingCluster,
   witness: RandomWitness,
@@ -70,7 +70,7 @@ function expectEitherHalfDecides(
   if (incomingObject === undefined) return;
   const voters = cluster.members.filter(({ id }) => incoming.includes(id));
   for (const member of cluster.members) if (member.running && !voters.includes(member)) member.crash();
-  const hasReserve = (): boolean => {
+  const isFaultTolerant = (): boolean => {
     const { witness: status, configuration } = leader.raft.status();
     // The leader learns of a late claim or of a deletion only at its next read.
     return (
@@ -79,23 +79,23 @@ function expectEitherHalfDecides(
       witness.store.stateOf(configuration.incomingObject!).kind === "open"
     );
   };
-  for (let tick = 0; !hasReserve() && !cluster.failed; tick += 1) {
+  for (let tick = 0; !isFaultTolerant() && !cluster.failed; tick += 1) {
     if (tick === RENEWAL_TICKS) return checker.breach("liveness", "the witness is never renewed");
     for (const member of voters) cluster.step(member, { kind: "tick" });
     witness.renewIfDue(leader);
-    drain(cluster, voters, hasReserve);
+    drain(cluster, voters, isFaultTolerant);
   }
   for (const member of voters) member.crash();
   cluster.network.takeAll();
   const half = [...voters];
   while (2 * half.length > incoming.length) half.splice(randomInteger(prng, 0, half.length - 1), 1);
   if (cluster.failed) return;
-  if (work(cluster, half) !== undefined) cluster.occurrences.note("decided without a half");
+  if (runUntilCommit(cluster, half) !== undefined) cluster.occurrences.note("decided without a half");
   else if (!cluster.failed) checker.breach("liveness", `no decision by the half ${namesOf(half)}`);
 }
 
-/** Members that are all held need a leader, to decide about the entry. A change may be committed meanwhile. */
-function expectHeldClusterDecides(cluster: SettlingCluster, leader: SimulatedMember): void {
+/** Checks that members that are all blocked at an entry elect a leader, which they need to decide about the entry. A change may be committed meanwhile. */
+function expectBlockedClusterDecides(cluster: SettlingCluster, leader: SimulatedMember): void {
   const ids = membersOf(leader.raft.status().configuration);
   const members = cluster.members.filter(({ id }) => ids.includes(id));
   for (const member of cluster.members) if (member.running && !members.includes(member)) member.crash();
@@ -104,47 +104,51 @@ function expectHeldClusterDecides(cluster: SettlingCluster, leader: SimulatedMem
   drain(cluster, members);
   for (const member of members) member.crash();
   if (cluster.failed) return;
-  if (work(cluster, members) !== undefined) cluster.occurrences.note("decided while all are held");
+  if (runUntilCommit(cluster, members) !== undefined) cluster.occurrences.note("decided while all are held");
   else if (!cluster.failed) cluster.checker.breach("liveness", "no decision while all members are held");
 }
 
 /**
- * Draws members that the others can do without. Returns none while a configuration change is unapplied or known only
+ * Picks random members that the others can do without. Returns none while a configuration change is unapplied or known only
  * to a minority: until it is applied, the old voters are still needed.
  */
-function drawMinority(cluster: SettlingCluster): SimulatedMember[] {
+function randomMinority(cluster: SettlingCluster): SimulatedMember[] {
   const { prng, members, checker, crashes } = cluster;
   const { index, configuration } = checker.newest;
-  const knowing = members.filter((member) => member.disk.settled >= index && !crashes.isRetired(member));
-  if (crashes.isChanging || !isQuorum(configuration, idsOf(knowing))) return [];
-  const frozen: SimulatedMember[] = [];
+  const informedMembers = members.filter((member) => member.disk.settled >= index && !crashes.isRetired(member));
+  if (crashes.isChanging || !isQuorum(configuration, idsOf(informedMembers))) return [];
+  const stopped: SimulatedMember[] = [];
   const voters = members.filter(({ id }) => membersOf(configuration).includes(id));
   for (let left = randomInteger(prng, 0, voters.length); left > 0; left -= 1) {
     const [member] = voters.splice(randomInteger(prng, 0, voters.length - 1), 1);
-    if (crashes.canLead(configuration, [...frozen, member!])) frozen.push(member!);
+    if (crashes.canLead(configuration, [...stopped, member!])) stopped.push(member!);
   }
-  return frozen;
+  return stopped;
 }
 
-/** @returns The leader, if it has committed a new command. */
-function work(cluster: SettlingCluster, active: readonly SimulatedMember[]): SimulatedMember | undefined {
+/**
+ * Runs these members without faults, and proposes a command.
+ *
+ * @returns The leader, if it has committed that command.
+ */
+function runUntilCommit(cluster: SettlingCluster, active: readonly SimulatedMember[]): SimulatedMember | undefined {
   const members = active.filter((member) => !cluster.crashes.isRetired(member));
   for (const member of members) if (!member.running) cluster.start(member);
-  const leading = (): SimulatedMember | undefined =>
+  const findLeader = (): SimulatedMember | undefined =>
     members.find((member) => member.raft.status().established);
   let proposed: string | undefined;
   for (let tick = 0; tick < SETTLE_TICKS && !cluster.failed; tick += 1) {
     for (const member of members) cluster.step(member, { kind: "tick" });
     // Closes views that their receivers don't read, because their logs already start later.
-    if (tick === GIVE_UP_VIEWS_AT_TICK)
+    if (tick === CLOSE_VIEWS_AT_TICK)
       for (const member of members) cluster.guard(member, () => member.giveUpViews());
     drain(cluster, members);
-    const leader = leading();
+    const leader = findLeader();
     if (leader === undefined || proposed !== undefined || tick < PROPOSE_AT_TICK) continue;
     proposed = cluster.operator.proposeTo(leader);
   }
   const last = cluster.checker.lastCommitted;
-  return last !== undefined && Buffer.from(last.data).toString() === proposed ? leading() : undefined;
+  return last !== undefined && Buffer.from(last.data).toString() === proposed ? findLeader() : undefined;
 }
 
 function drain(cluster: SettlingCluster, members: readonly SimulatedMember[], isDone?: () => boolean): void {
@@ -181,11 +185,11 @@ function expectAgreement(cluster: SettlingCluster, leader: SimulatedMember): voi
   const last = checker.lastCommitted;
   for (const member of cluster.members) {
     if (!membersOf(configuration).includes(member.id)) continue;
-    const who = `${nameOf(member.id)} of ${describeConfiguration(configuration)}`;
+    const label = `${nameOf(member.id)} of ${describeConfiguration(configuration)}`;
     if (checker.logOf(member.id).at(-1)?.chain !== last?.chain)
-      checker.breach("liveness", `${who} has another log after all faults have ended`);
+      checker.breach("liveness", `${label} has another log after all faults have ended`);
     if (member.raft.status().applied !== last?.index)
-      checker.breach("liveness", `${who} has not applied everything`);
+      checker.breach("liveness", `${label} has not applied everything`);
   }
 }
 

@@ -6,7 +6,7 @@ import { createRequire } from "node:module";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 
-/** The same as in `package-lock.json`. */
+/** The npm package of RocksDB's binding. Version and checksum are the same as in `package-lock.json`. */
 export const BINDING = {
   name: "@nxtedition/rocksdb",
   version: "12.2.12",
@@ -52,25 +52,25 @@ export function cacheError(cause: unknown): Error {
 export function fetchedBinding(): string {
   const folder = join(cacheFolder("sources"), "package");
   if (existsSync(folder)) return folder;
-  const wanted = `${BINDING.name}@${BINDING.version}`;
-  process.stderr.write(`Fetching the npm package ${wanted}, once.\n`);
-  const work = mkdtempSync(`${folder}-`);
+  const packageSpec = `${BINDING.name}@${BINDING.version}`;
+  process.stderr.write(`Fetching the npm package ${packageSpec}, once.\n`);
+  const workDirectory = mkdtempSync(`${folder}-`);
   const run = (program: string, ...args: string[]): void => {
     // It runs in the user's project, whose .npmrc may name a registry.
     const { status, error } = spawnSync(program, args, { stdio: ["ignore", "ignore", 2], timeout: FETCH_MS });
-    if (status !== 0) throw new Error(`${wanted} can't be fetched: ${error?.message ?? `${program} failed`}`);
+    if (status !== 0) throw new Error(`${packageSpec} can't be fetched: ${error?.message ?? `${program} failed`}`);
   };
   try {
-    run("npm", "pack", wanted, "--prefer-offline", "--loglevel=error", "--pack-destination", work);
-    const file = join(work, readdirSync(work)[0]!);
+    run("npm", "pack", packageSpec, "--prefer-offline", "--loglevel=error", "--pack-destination", workDirectory);
+    const file = join(workDirectory, readdirSync(workDirectory)[0]!);
     if (`sha512-${hash("sha512", readFileSync(file), "base64")}` !== BINDING.integrity)
-      throw new Error(`the registry's ${wanted} has a wrong checksum`);
-    run("tar", "-xzf", file, "--no-same-owner", "-C", work);
-    renameSync(join(work, "package"), folder);
+      throw new Error(`the registry's ${packageSpec} has a wrong checksum`);
+    run("tar", "-xzf", file, "--no-same-owner", "-C", workDirectory);
+    renameSync(join(workDirectory, "package"), folder);
   } catch (error) {
     if (!existsSync(folder)) throw error; // otherwise another process was faster
   } finally {
-    rmSync(work, { recursive: true, force: true });
+    rmSync(workDirectory, { recursive: true, force: true });
   }
   return folder;
 }

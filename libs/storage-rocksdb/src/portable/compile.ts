@@ -6,14 +6,14 @@ import { join } from "node:path";
 import { BINDING, cacheError, cacheFolder, fetchedBinding, packageFolder } from "./binding-package";
 import { type Architecture, makefile, recipeName } from "./makefile";
 
-/** Of one core of a Xeon at 2 GHz. */
+/** How long the compilation takes on one core of a Xeon at 2 GHz. */
 const COMPILE_MINUTES = 11;
 const COMPILER_BYTES = 1.2 * 2 ** 30;
-const ENDING_WITH_PARENT = ["setpriv", "--pdeathsig=TERM"] as const;
-const TOOLS =
+const EXIT_WITH_PARENT = ["setpriv", "--pdeathsig=TERM"] as const;
+const REQUIRED_TOOLS_TEXT =
   "It needs g++ 12 or newer, make, util-linux, and zstd's static library: apt install g++ make libzstd-dev";
 
-/** What compiles for another architecture than this machine's. */
+/** The tools that compile for another architecture than this machine's. */
 export interface CrossTools {
   readonly compiler: string;
   /** A directory with zstd's headers and `libzstd.a` for that architecture. */
@@ -39,8 +39,8 @@ export function compiledEngine(architecture: Architecture, cross?: CrossTools): 
   const succeeds = (program: string, ...args: string[]): boolean =>
     spawnSync(program, args, { cwd: folder, stdio: ["ignore", 2, 2] }).status === 0;
   const make = ["make", "--silent", ...(cross === undefined ? [] : [`CXX=${cross.compiler}`])];
-  if (!succeeds(...ENDING_WITH_PARENT, ...make, "tools"))
-    throw new Error(`RocksDB must be compiled for this processor. ${TOOLS}`);
+  if (!succeeds(...EXIT_WITH_PARENT, ...make, "tools"))
+    throw new Error(`RocksDB must be compiled for this processor. ${REQUIRED_TOOLS_TEXT}`);
   const jobs = Math.max(
     1,
     Math.min(availableParallelism(), Math.floor(process.availableMemory() / COMPILER_BYTES)),
@@ -53,7 +53,7 @@ export function compiledEngine(architecture: Architecture, cross?: CrossTools): 
   // Members may start at once. One does the work, and the others then find it done.
   if (!succeeds("flock", "--nonblock", "lock", "true"))
     process.stderr.write("Waiting for another process that compiles it.\n");
-  if (!succeeds(...ENDING_WITH_PARENT, "flock", "--no-fork", "lock", ...make, `--jobs=${jobs}`))
+  if (!succeeds(...EXIT_WITH_PARENT, "flock", "--no-fork", "lock", ...make, `--jobs=${jobs}`))
     throw new Error(
       `RocksDB's compilation in ${folder} failed, for the reason above. The next start goes on from there`,
     );
@@ -69,20 +69,20 @@ function prepareFolder(folder: string, architecture: Architecture, cross: CrossT
     zstd: cross?.zstd,
   };
   // Another process may be compiling here, so each file is replaced in one step.
-  const next = join(folder, `new-${crypto.randomUUID()}`);
+  const temporaryPath = join(folder, `new-${crypto.randomUUID()}`);
   for (const [name, target] of Object.entries(links)) {
     if (target === undefined) continue;
-    symlinkSync(target, next);
-    renameSync(next, join(folder, name));
+    symlinkSync(target, temporaryPath);
+    renameSync(temporaryPath, join(folder, name));
   }
   writeFileSync(
-    next,
+    temporaryPath,
     makefile(architecture, readFileSync(join(binding, "deps/rocksdb/rocksdb.gyp"), "utf8")),
   );
-  renameSync(next, join(folder, "Makefile"));
+  renameSync(temporaryPath, join(folder, "Makefile"));
 }
 
-/** A home or a cache of CI may be shared with an older system. */
+/** Returns the name and version of the distribution, which are part of the cache key. A home directory or a CI cache may be shared with an older system. */
 function systemRelease(): string {
   const text = existsSync("/etc/os-release") ? readFileSync("/etc/os-release", "utf8") : "";
   return text.match(/^(?:VERSION_)?ID=.*/gm)?.join() ?? "";

@@ -35,21 +35,21 @@ const INCLUDES = [
   "napi-macros",
   "node-api-headers/include",
 ];
-/** The binding reaches only one file in these directories. */
-const UNUSED =
+/** Matches the source files that are not compiled. The binding reaches only one file in these directories. */
+const UNUSED_SOURCES =
   /\/(?:port\/win|test_util|utilities\/(?:backup|blob_db|checkpoint|persistent_cache|transactions|ttl))\/(?!snapshot_checker)/;
 /** The compiler spends most of its time on headers, so it gets several files as one. With ten, it needs up to 1.2 GiB. */
 const FILES_PER_PART = 10;
 
 /** Returns a name that changes with the recipe, and with the `system` whose libraries the compiled file needs. */
 export function recipeName(architecture: Architecture, system: string): string {
-  const recipe = [makefile(architecture, ""), UNUSED, FILES_PER_PART, system].join();
+  const recipe = [makefile(architecture, ""), UNUSED_SOURCES, FILES_PER_PART, system].join();
   return `${architecture}-${hash("sha256", recipe).slice(0, 8)}`;
 }
 
 /**
  * Returns the rules that make `engine.node`. They expect links to the packages beside them, because `make` can't cope with a space
- * in a path. Each file gets its name only when it is whole and on disk, so the next attempt goes on where one was cut off.
+ * in a path. Each file gets its name only when it is complete and on disk, so the next attempt goes on where one was cut off.
  *
  * Node has a zstd of its own version and offers its functions to every library. So zstd is linked in and hidden. Debian compiles
  * that zstd for programs, which have their own `stderr`, so this library gets one too.
@@ -58,7 +58,7 @@ export function recipeName(architecture: Architecture, system: string): string {
  */
 export function makefile(architecture: Architecture, gyp: string): string {
   const files = Array.from(gyp.matchAll(/^\s*"(\S+\.cc)"/gm), ([, file]) => file!).filter(
-    (file) => !UNUSED.test(file),
+    (file) => !UNUSED_SOURCES.test(file),
   );
   const parts = [["binding/binding.cc"]];
   while (files.length > 0) parts.push(files.splice(0, FILES_PER_PART));

@@ -14,7 +14,11 @@ const V2 = { sse3: 0, ssse3: 9, cmpxchg16b: 13, sse41: 19, sse42: 20, popcnt: 23
 const PREBUILT_LEAF_1 = { pclmulqdq: 1, fma: 12, movbe: 22, avx: 28 };
 const PREBUILT_LEAF_7 = { bmi1: 3, avx2: 5, bmi2: 8 };
 
-/** @returns `undefined` if this is no x86-64, or the system doesn't tell. */
+/**
+ * Returns which engine this processor can run.
+ *
+ * @returns `undefined` if this is no x86-64, or the system doesn't report its features.
+ */
 export function processorLevel(features = readFeatures()): ProcessorLevel | undefined {
   if (features === undefined) return undefined;
   const { leaf1Ecx, leaf7Ebx } = features;
