@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { MUTATION_VARIABLE, type Mutant, type SpecSuite, type Suite } from "./mutant";
 import type { SeedReport } from "./run-seeds";
 
-/** The result of a mutant in one suite. `undefined`: no check failed. */
+/** Describes the check that caught a mutant in one suite. */
 export interface Catch {
   readonly suite: Suite;
   /** The class and first line of the error, or the name of the spec. */
@@ -25,17 +25,17 @@ const SPECS_MS_MAX = 600_000;
 
 /** Runs `mutant` in one suite. @returns `undefined`: it survived. */
 export async function hunt(mutant: Mutant, suite: Suite, seeds: number): Promise<Catch | undefined> {
-  return suite === "simulation" ? huntBySeeds(mutant, seeds) : huntBySpecs(mutant, suite);
+  return suite === "simulation" ? runAgainstSeeds(mutant, seeds) : runAgainstSpecs(mutant, suite);
 }
 
 /** Simulates seeds, from the first one on, until one fails. */
-function huntBySeeds(mutant: Mutant, count: number): Promise<Catch | undefined> {
+function runAgainstSeeds(mutant: Mutant, count: number): Promise<Catch | undefined> {
   const child = fork(
     resolve(ROOT, "tests/mutants/run-seeds.ts"),
     [mutant.needsWitness ? "witness" : "usual", String(count)],
     {
       execArgv: ["--require", join(__dirname, "load-source.js")],
-      env: environmentOf(mutant),
+      env: mutantEnvironment(mutant),
       stdio: ["ignore", "ignore", "pipe", "ipc"],
     },
   );
@@ -44,12 +44,12 @@ function huntBySeeds(mutant: Mutant, count: number): Promise<Catch | undefined> 
   return new Promise((settle, fail) => {
     let seed: string | undefined;
     let watchdog: NodeJS.Timeout | undefined;
-    const end = (found: Catch | undefined): void => {
+    const end = (detection: Catch | undefined): void => {
       clearTimeout(watchdog);
       child.kill("SIGKILL");
-      settle(found);
+      settle(detection);
     };
-    const expectNews = (): void => {
+    const resetWatchdog = (): void => {
       clearTimeout(watchdog);
       watchdog = setTimeout(
         () => end({ suite: "simulation", check: "a seed does not end", seed }),
@@ -57,7 +57,7 @@ function huntBySeeds(mutant: Mutant, count: number): Promise<Catch | undefined> 
       );
     };
     child.on("message", (report: SeedReport) => {
-      expectNews();
+      resetWatchdog();
       if (report.kind === "begun") ({ seed } = report);
       else if (report.kind === "survived") end(undefined);
       else end({ suite: "simulation", check: report.check, seed: report.seed });
@@ -68,12 +68,12 @@ function huntBySeeds(mutant: Mutant, count: number): Promise<Catch | undefined> 
         new Error(`the simulation of ${mutant.name} ended with ${code} before it told anything: ${errors}`),
       );
     });
-    expectNews();
+    resetWatchdog();
   });
 }
 
 /** Runs the specs of a suite until one fails. */
-async function huntBySpecs(mutant: Mutant, suite: SpecSuite): Promise<Catch | undefined> {
+async function runAgainstSpecs(mutant: Mutant, suite: SpecSuite): Promise<Catch | undefined> {
   const directory = await mkdtemp(join(tmpdir(), "quorate-mutants-"));
   try {
     const report = join(directory, "report.json");
@@ -82,7 +82,7 @@ async function huntBySpecs(mutant: Mutant, suite: SpecSuite): Promise<Catch | un
       process.execPath,
       [
         require.resolve("jest/bin/jest", { paths: [ROOT] }),
-        ...["--config", resolve(ROOT, "tests/mutants/jest.config.cjs"), ...specsOf(suite)],
+        ...["--config", resolve(ROOT, "tests/mutants/jest.config.cjs"), ...jestArgsForSuite(suite)],
         ...(mutant.needsWitness && suite === "lives" ? ["--testNamePattern", "witness"] : []),
         ...[
           "--runInBand",
@@ -93,7 +93,7 @@ async function huntBySpecs(mutant: Mutant, suite: SpecSuite): Promise<Catch | un
       ],
       {
         cwd: ROOT,
-        env: { ...environmentOf(mutant), ...program, QUORATE_MUTANT_REPORT: report },
+        env: { ...mutantEnvironment(mutant), ...program, QUORATE_MUTANT_REPORT: report },
         stdio: "ignore",
         timeout: SPECS_MS_MAX,
         killSignal: "SIGKILL",
@@ -102,8 +102,8 @@ async function huntBySpecs(mutant: Mutant, suite: SpecSuite): Promise<Catch | un
     await new Promise((settle) => child.on("exit", settle));
     if (child.killed)
       throw new Error(`a spec of ${suite} does not end with ${mutant.name}; give its loop a bound`);
-    const found = failureOf(await readFile(report, "utf8"));
-    return found === undefined ? undefined : { suite, check: found, seed: undefined };
+    const failedCheck = parseFailure(await readFile(report, "utf8"));
+    return failedCheck === undefined ? undefined : { suite, check: failedCheck, seed: undefined };
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
@@ -112,55 +112,55 @@ async function huntBySpecs(mutant: Mutant, suite: SpecSuite): Promise<Catch | un
 /** A spec that starts `quorate` runs a bundle, which jest's transformer never sees. @returns The variable that names the mutated one. */
 async function bundleCommands(mutant: Mutant, directory: string): Promise<NodeJS.ProcessEnv> {
   const script = resolve(ROOT, "tests/mutants/bundle-commands.mjs");
-  await promisify(execFile)(process.execPath, [script, directory], { env: environmentOf(mutant) });
+  await promisify(execFile)(process.execPath, [script, directory], { env: mutantEnvironment(mutant) });
   return { QUORATE_PROGRAM: directory };
 }
 
 /** @throws {Error} No spec ran. */
-function failureOf(text: string): string | undefined {
+function parseFailure(text: string): string | undefined {
   const { specs: count, failed } = JSON.parse(text) as { readonly specs: number; readonly failed?: string };
   if (failed === undefined && count === 0) throw new Error("the suite has no specs");
   return failed;
 }
 
 /** `SPECS_OF_MUTANTS` in `.ci/own-files.cjs` must cover these specs. */
-function specsOf(suite: SpecSuite): string[] {
+function jestArgsForSuite(suite: SpecSuite): string[] {
   switch (suite) {
     case "transcripts":
-      return specs("raft", "interaction");
+      return jestArgs("raft", "interaction");
     case "paper":
-      return specs("raft", "src/paper/");
+      return jestArgs("raft", "src/paper/");
     case "core-random":
-      return specs("raft", "random-cluster");
+      return jestArgs("raft", "random-cluster");
     case "search":
-      return specs("tests/consistency/model-checking", undefined);
+      return jestArgs("tests/consistency/model-checking", undefined);
     case "healing":
-      return specs("tests/simulation", "healing");
+      return jestArgs("tests/simulation", "healing");
     case "lives":
-      return specs("tests/simulation", "simulation/lifecycle/");
+      return jestArgs("tests/simulation", "simulation/lifecycle/");
     case "recovery":
-      return specs("tests/simulation", "simulation/disaster-recovery/");
+      return jestArgs("tests/simulation", "simulation/disaster-recovery/");
     case "client-policy":
-      return specs("tests/simulation", "simulation/client-policy/client-policy");
+      return jestArgs("tests/simulation", "simulation/client-policy/client-policy");
     case "write-order":
-      return specs("tests/simulation", "simulation/client-policy/write-order");
+      return jestArgs("tests/simulation", "simulation/client-policy/write-order");
     case "backups":
-      return specs("tests/simulation", "simulation/backups/");
+      return jestArgs("tests/simulation", "simulation/backups/");
     case "kubernetes-undo":
-      return specs("tests/compatibility/clients", "kubernetes/undo/undo.spec");
+      return jestArgs("tests/compatibility/clients", "kubernetes/undo/undo.spec");
     case "scenes":
-      return specs("tests/simulation", "corruption|disk-stall|fail-stop|force-new-cluster");
+      return jestArgs("tests/simulation", "corruption|disk-stall|fail-stop|force-new-cluster");
     default: {
       const [project, path] = suite.slice("unit:".length).split("/");
-      return specs(project!, path);
+      return jestArgs(project!, path);
     }
   }
 }
 
-function specs(project: string, path: string | undefined): string[] {
+function jestArgs(project: string, path: string | undefined): string[] {
   return ["--selectProjects", project, ...(path === undefined ? [] : ["--testPathPatterns", path])];
 }
 
-function environmentOf({ file, find, replace }: Mutant): NodeJS.ProcessEnv {
+function mutantEnvironment({ file, find, replace }: Mutant): NodeJS.ProcessEnv {
   return { ...process.env, [MUTATION_VARIABLE]: JSON.stringify({ file, find, replace }) };
 }

@@ -2,7 +2,7 @@
 // The projects of the suite, with a mutation in one of their source files.
 const { join } = require("node:path");
 
-// A test of one tier may hunt a mutant with the specs of another.
+// A test of one tier may run a mutant against the specs of another.
 delete process.env.QUORATE_TIER;
 const { projects, testTimeout } = require("../jest.config.cjs");
 

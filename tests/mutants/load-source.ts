@@ -9,8 +9,8 @@ import { mutate, MUTATION_VARIABLE, type Mutation } from "./mutant";
 
 // From tests/dist/mutants.
 const root = resolve(__dirname, "../../..");
-const told = process.env[MUTATION_VARIABLE];
-const mutation = told === undefined ? undefined : (JSON.parse(told) as Mutation);
+const mutationJson = process.env[MUTATION_VARIABLE];
+const mutation = mutationJson === undefined ? undefined : (JSON.parse(mutationJson) as Mutation);
 
 registerHooks({
   resolve(specifier, context, next) {

@@ -2,11 +2,12 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 /**
- * The checks that may catch a mutant. "simulation" runs seeds of a whole cluster. The others are specs: of the Raft
- * core by its transcripts, by the rules of the paper, by random clusters of cores, or by the search of all states; scenes, healings,
- * lives, recoveries, clients or backups on simulated time; or the specs of one project. A path behind the slash selects some of its files.
- * lives, recoveries or clients on simulated time; undos under a real Kubernetes; or the specs of one project.
- * A path behind the slash selects some of its files.
+ * The checks that may catch a mutant. "simulation" runs seeds of a whole cluster. The others are specs:
+ *
+ * - of the Raft core: transcripts, the rules of the paper, random clusters of cores, and model checking ("search");
+ * - on simulated time: scenarios ("scenes"), healing, the lifecycle ("lives"), recovery, clients and backups;
+ * - rollbacks under a real Kubernetes;
+ * - of one project ("unit:PROJECT"). A path after a slash selects some of its files.
  */
 export type Suite = "simulation" | SpecSuite;
 export type SpecSuite =
@@ -24,11 +25,11 @@ export type SpecSuite =
   | "kubernetes-undo"
   | `unit:${string}`;
 
-/** A planted bug, as data. Production code doesn't know it. */
+/** A deliberate bug for mutation testing, described as a text replacement. Production code knows nothing of it. */
 export interface Mutant {
   /** Unique, in kebab-case. */
   readonly name: string;
-  /** The promise that it breaks. */
+  /** The guarantee that the mutant breaks. */
   readonly breaks: string;
   /** The path of the source file, relative to the repository. */
   readonly file: string;

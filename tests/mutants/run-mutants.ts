@@ -22,11 +22,11 @@ const usage = `Plants bugs, one after another, and shows which check catches eac
 Ends with 1 if a mutant survives, if the simulation does not catch one that it must, or if one does not fit the source any more.`;
 
 /** The result of a mutant. */
-interface Result {
+interface MutantResult {
   readonly mutant: Mutant;
   readonly seconds: number;
   readonly outcome: Catch | "survived" | MutantError;
-  /** The simulation should have caught it, but did not. */
+  /** True if the simulation should have caught the mutant, but did not. */
   readonly escaped: boolean;
 }
 
@@ -55,27 +55,27 @@ async function main(): Promise<void> {
     },
   });
   if (values.help) return console.log(usage);
-  const chosen = shardOf(mutantsOf(names), values.shard);
+  const chosen = selectShard(findMutants(names), values.shard);
   if (values.list) return chosen.forEach(({ name, breaks }) => console.log(`${name}: ${breaks}`));
   const seeds = Number(values.seeds);
   const jobs = Number(values.jobs);
   if (!(seeds >= 1) || !(jobs >= 1)) throw new TypeError("--seeds and --jobs are numbers from 1 on");
   const { specs: specsOnly, markdown, caught: caughtFile, failures: failuresFile } = values;
-  const earlier = caughtFile && existsSync(caughtFile) ? readFileSync(caughtFile, "utf8").split("\n") : [];
-  const left = chosen.filter(({ name }) => !earlier.includes(name));
-  await runAll(left, { seeds, jobs, specsOnly, markdown, caughtFile, failuresFile });
+  const alreadyCaught = caughtFile && existsSync(caughtFile) ? readFileSync(caughtFile, "utf8").split("\n") : [];
+  const remaining = chosen.filter(({ name }) => !alreadyCaught.includes(name));
+  await runAll(remaining, { seeds, jobs, specsOnly, markdown, caughtFile, failuresFile });
 }
 
-function shardOf(mutants: readonly Mutant[], shard: string): readonly Mutant[] {
-  const [, place = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(shard)?.map(Number) ?? [];
-  if (place < 1 || place > count) throw new TypeError("--shard is K/N, with K from 1 to N");
-  return mutants.filter((_, at) => at % count === place - 1);
+function selectShard(mutants: readonly Mutant[], shard: string): readonly Mutant[] {
+  const [, shardNumber = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(shard)?.map(Number) ?? [];
+  if (shardNumber < 1 || shardNumber > count) throw new TypeError("--shard is K/N, with K from 1 to N");
+  return mutants.filter((_, index) => index % count === shardNumber - 1);
 }
 
-function mutantsOf(names: readonly string[]): readonly Mutant[] {
+function findMutants(names: readonly string[]): readonly Mutant[] {
   if (names.length === 0) return MUTANTS;
   return names.map((name) => {
-    const mutant = MUTANTS.find((one) => one.name === name);
+    const mutant = MUTANTS.find((candidate) => candidate.name === name);
     if (mutant === undefined) throw new TypeError(`there is no mutant ${name}; --list shows those there are`);
     return mutant;
   });
@@ -83,19 +83,19 @@ function mutantsOf(names: readonly string[]): readonly Mutant[] {
 
 async function runAll(mutants: readonly Mutant[], options: Options): Promise<void> {
   const { jobs, markdown, caughtFile, failuresFile } = options;
-  const results: Result[] = [];
+  const results: MutantResult[] = [];
   const waiting = [...mutants];
   const work = async (): Promise<void> => {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
       const result = await run(mutant, options);
       results.push(result);
-      console.log(lineOf(result));
-      if (failuresFile && !isCaught(result)) appendFileSync(failuresFile, `${lineOf(result)}\n`);
+      console.log(formatResult(result));
+      if (failuresFile && !isCaught(result)) appendFileSync(failuresFile, `${formatResult(result)}\n`);
       if (caughtFile && isCaught(result) && !result.escaped) appendFileSync(caughtFile, `${mutant.name}\n`);
     }
   };
   await Promise.all(Array.from({ length: jobs }, work));
-  const table = tableOf(mutants.map((mutant) => results.find((result) => result.mutant === mutant)!));
+  const table = formatTable(mutants.map((mutant) => results.find((result) => result.mutant === mutant)!));
   console.log(`\n${table}`);
   if (markdown !== undefined) await writeFile(markdown, `${table}\n`);
   const caught = results.filter(isCaught);
@@ -109,13 +109,13 @@ async function runAll(mutants: readonly Mutant[], options: Options): Promise<voi
   if (caught.length < results.length || escaped.length > 0) process.exitCode = 1;
 }
 
-function isCaught({ outcome }: Result): boolean {
+function isCaught({ outcome }: MutantResult): boolean {
   return outcome !== "survived" && !(outcome instanceof MutantError);
 }
 
-async function run(mutant: Mutant, { seeds, specsOnly }: Options): Promise<Result> {
+async function run(mutant: Mutant, { seeds, specsOnly }: Options): Promise<MutantResult> {
   const begin = performance.now();
-  const ended = (outcome: Result["outcome"], escaped = false): Result => ({
+  const ended = (outcome: MutantResult["outcome"], escaped = false): MutantResult => ({
     mutant,
     seconds: (performance.now() - begin) / 1000,
     outcome,
@@ -126,8 +126,8 @@ async function run(mutant: Mutant, { seeds, specsOnly }: Options): Promise<Resul
     const specs = mutant.suites.filter((suite) => suite !== "simulation");
     const isSimulated = specs.length < mutant.suites.length && !(specsOnly && specs.length > 0);
     for (const suite of isSimulated ? (["simulation", ...specs] as const) : specs) {
-      const found = await hunt(mutant, suite, seeds);
-      if (found !== undefined) return ended(found, isSimulated && found.suite !== "simulation");
+      const detection = await hunt(mutant, suite, seeds);
+      if (detection !== undefined) return ended(detection, isSimulated && detection.suite !== "simulation");
     }
     return ended("survived", isSimulated);
   } catch (error) {
@@ -136,18 +136,18 @@ async function run(mutant: Mutant, { seeds, specsOnly }: Options): Promise<Resul
   }
 }
 
-function lineOf({ mutant, seconds, outcome }: Result): string {
+function formatResult({ mutant, seconds, outcome }: MutantResult): string {
   return `${mutant.name}: ${describe(outcome)} (${seconds.toFixed(0)} s)`;
 }
 
-function describe(outcome: Result["outcome"]): string {
+function describe(outcome: MutantResult["outcome"]): string {
   if (outcome === "survived") return "SURVIVED";
   if (outcome instanceof MutantError) return `CANNOT BE PLANTED: ${outcome.message}`;
   const check = shortened(outcome.check);
   return outcome.seed === undefined ? `${outcome.suite}: ${check}` : `seed ${outcome.seed}: ${check}`;
 }
 
-function tableOf(results: readonly Result[]): string {
+function formatTable(results: readonly MutantResult[]): string {
   const rows = results.map(({ mutant, seconds, outcome }) => {
     const [suite, check, seed] =
       outcome === "survived" || outcome instanceof MutantError

@@ -33,7 +33,7 @@ export class AcknowledgedMatches {
   }
 
   /**
-   * The receiver gets this message.
+   * Records the acknowledgements in a message that is delivered to its receiver.
    *
    * @param removed Removed members, whose acknowledgements the receiver may ignore. Their restart counts all the same.
    * @param restarted Called before the acknowledgements of a restarted sender are forgotten. Its log may have lost these
@@ -54,8 +54,9 @@ export class AcknowledgedMatches {
   }
 
   /**
-   * `name` publishes this message. @throws {HistoryViolation} It sends entries that the receiver has already
-   * acknowledged.
+   * Checks a message that the member `name` publishes.
+   *
+   * @throws {HistoryViolation} It sends entries that the receiver has already acknowledged.
    */
   publishes(name: string, payload: Uint8Array): void {
     const { clusterId, from, to, messages } = decodePeerEnvelope(payload);
@@ -75,13 +76,13 @@ export class AcknowledgedMatches {
   #accepted(key: string, { incarnation, term, match, at }: Omit<Acknowledgement, "before">): void {
     const last = this.#acknowledgements.get(key)!;
     if (incarnation < last.incarnation || term < last.term) return;
-    const known = last.term === term ? last : { match: NOTHING, at, before: NOTHING };
+    const previous = last.term === term ? last : { match: NOTHING, at, before: NOTHING };
     this.#acknowledgements.set(key, {
       incarnation,
       term,
-      match: Math.max(known.match, match) as LogIndex,
+      match: Math.max(previous.match, match) as LogIndex,
       at,
-      before: known.at < at ? known.match : known.before,
+      before: previous.at < at ? previous.match : previous.before,
     });
   }
 }

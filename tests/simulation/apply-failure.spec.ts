@@ -16,7 +16,7 @@ const LEASE = 666;
  * command is the first one that `isCulprit` selects on any member. It stays the same for all members and over
  * restarts.
  */
-class Planted {
+class InjectedApplyFailure {
   index: number | undefined;
   /** The number of failed attempts. */
   failures = 0;
@@ -28,18 +28,21 @@ class Planted {
     for (const { state } of members) {
       if (state === undefined) continue;
       const make = state.stateMachineOn.bind(state);
-      state.stateMachineOn = (store) => this.#in(make(store));
+      state.stateMachineOn = (store) => this.#wrap(make(store));
       state.reload();
     }
   }
 
-  #in(machine: StateMachine): StateMachine {
+  #wrap(machine: StateMachine): StateMachine {
     const apply = machine.apply.bind(machine);
     machine.apply = (entries, batch) => {
       const result = apply(entries, batch);
       for (const { index, commands } of entries) {
-        const at = commands.findIndex(this.isCulprit);
-        if (at >= 0 && this.index === undefined) [this.index, this.#position] = [index, at];
+        const position = commands.findIndex(this.isCulprit);
+        if (position >= 0 && this.index === undefined) {
+          this.index = index;
+          this.#position = position;
+        }
         // Trials apply only a first part of the entry, or leave some of its requests out.
         if (this.index !== index || commands.length <= this.#position) continue;
         if (!this.isCulprit(commands[this.#position]!)) continue;
@@ -68,7 +71,7 @@ const REQUESTS: readonly (readonly [WriteKind, Uint8Array])[] = [
   ["alarm", AlarmRequest.encode({ action: 1, alarm: 1, memberID: 5 }).finish()],
 ];
 
-async function restartAll(cluster: SmallCluster, planted: Planted): Promise<void> {
+async function restartAll(cluster: SmallCluster, planted: InjectedApplyFailure): Promise<void> {
   for (const member of cluster.members) member.crash(true);
   for (const member of cluster.members) member.start();
   planted.on(cluster.members);
@@ -76,7 +79,7 @@ async function restartAll(cluster: SmallCluster, planted: Planted): Promise<void
 }
 
 /** @param unanswered Keys whose puts have an unknown outcome. */
-async function expectSound(
+async function expectHealthy(
   cluster: SmallCluster,
   acknowledged: ReadonlySet<string>,
   prefix: string,
@@ -97,7 +100,7 @@ describe("a request that no member can apply", () => {
       const cluster = new SmallCluster(1);
       await cluster.pass(5000);
       expect(await cluster.write(5, utf8("a1"))).toBe(5);
-      const planted = new Planted(
+      const planted = new InjectedApplyFailure(
         kind === "put"
           ? (command) => command.kind === "put" && command.request.key.length === KEY.length
           : ofKind(kind),
@@ -118,9 +121,9 @@ describe("a request that no member can apply", () => {
         },
       });
       const keys = new Set([...others, ...beside]);
-      await expectSound(cluster, keys, "beside/");
+      await expectHealthy(cluster, keys, "beside/");
       await restartAll(cluster, planted);
-      await expectSound(cluster, keys, "beside/");
+      await expectHealthy(cluster, keys, "beside/");
     },
     60_000,
   );
@@ -142,7 +145,7 @@ describe("an entry that only some members can apply", () => {
       const cluster = new SmallCluster(1);
       await cluster.pass(5000);
       expect(await cluster.write(5, utf8("a1"))).toBe(5);
-      const planted = new Planted(isCulprit);
+      const planted = new InjectedApplyFailure(isCulprit);
       const victims = failing(cluster);
       const isLeading = victims.includes(cluster.leader);
       planted.on(victims);
@@ -156,10 +159,10 @@ describe("an entry that only some members can apply", () => {
       const later = cluster.writeMany("beside/later/", 20);
       await cluster.pass(2000);
       expect(later.size).toBe(20);
-      const unanswered = Array.from({ length: 20 }, (_none, at) => `beside/${at}`).filter(
+      const unanswered = Array.from({ length: 20 }, (_none, index) => `beside/${index}`).filter(
         (key) => !beside.has(key),
       );
-      await expectSound(cluster, new Set([...beside, ...later]), "beside/", unanswered);
+      await expectHealthy(cluster, new Set([...beside, ...later]), "beside/", unanswered);
     },
     60_000,
   );
@@ -181,7 +184,7 @@ describe("an entry that fails once", () => {
     const beside = cluster.writeMany("beside/", 20);
     await cluster.pass(1000);
     expect(beside.size).toBe(20);
-    await expectSound(cluster, beside, "beside/");
+    await expectHealthy(cluster, beside, "beside/");
   }, 60_000);
 });
 
@@ -189,7 +192,7 @@ describe("entries that leaders create", () => {
   it("raise the cluster version again after the first raise was voided", async () => {
     const cluster = new SmallCluster(1);
     let isBroken = true;
-    const planted = new Planted(
+    const planted = new InjectedApplyFailure(
       (command) =>
         isBroken && command.kind === "membership" && command.request.change.kind === "raise-version",
     );
@@ -201,7 +204,7 @@ describe("entries that leaders create", () => {
     const beside = cluster.writeMany("beside/", 20);
     await cluster.pass(5000);
     expect(beside.size).toBe(20);
-    await expectSound(cluster, beside, "beside/");
+    await expectHealthy(cluster, beside, "beside/");
   }, 60_000);
 
   it.each(["lease-expire", "lease-checkpoint", "membership", "apply-report"] as const)(
@@ -211,12 +214,12 @@ describe("entries that leaders create", () => {
       // A leader takes no write before these two entries.
       const isFounding = (command: Command): boolean =>
         command.kind === "membership" && ["found", "raise-version"].includes(command.request.change.kind);
-      const planted = new Planted((command) => command.kind === kind && !isFounding(command));
+      const planted = new InjectedApplyFailure((command) => command.kind === kind && !isFounding(command));
       planted.on(cluster.members);
       await cluster.pass(3000);
       cluster.send({ kind: "lease-grant", bytes: LeaseGrantRequest.encode({ ID: 7, TTL: 5 }).finish() });
       cluster.send({ kind: "lease-grant", bytes: LeaseGrantRequest.encode({ ID: 8, TTL: 600 }).finish() });
-      const other = new Planted(ofKind("alarm"));
+      const other = new InjectedApplyFailure(ofKind("alarm"));
       if (kind === "apply-report") {
         other.on(cluster.members);
         cluster.send({ kind: "alarm", bytes: AlarmRequest.encode({ action: 1, alarm: 1 }).finish() });
@@ -226,7 +229,7 @@ describe("entries that leaders create", () => {
       const beside = cluster.writeMany("beside/", 20);
       await cluster.pass(5000);
       expect(beside.size).toBe(20);
-      await expectSound(cluster, beside, "beside/");
+      await expectHealthy(cluster, beside, "beside/");
     },
     60_000,
   );
@@ -234,14 +237,14 @@ describe("entries that leaders create", () => {
 
 describe("members that end while they decide about an entry", () => {
   // The seed decides which members fail, when they end, and if a restart installs a version that can apply the entry.
-  it.each(Array.from({ length: 40 }, (_, at) => at + 1))(
+  it.each(Array.from({ length: 40 }, (_, index) => index + 1))(
     "come to the same state, and lose nothing that was acknowledged (seed %i)",
     async (seed) => {
       const prng = seededPrng(seed);
       const cluster = new SmallCluster(seed);
       await cluster.pass(5000);
       expect(await cluster.write(5, utf8("a1"))).toBe(5);
-      const planted = new Planted(
+      const planted = new InjectedApplyFailure(
         (command) => command.kind === "put" && command.request.key.length === KEY.length,
       );
       const failing = cluster.members.filter(() => randomInteger(prng, 0, 3) > 0);

@@ -4,7 +4,7 @@ import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 /** The version of a build that doesn't exist yet. It has no new rules, but it lets the leader raise the cluster version under faults. */
 const NEXT_VERSION = CLUSTER_VERSION_MAX + 1;
 
-/** Sometimes all members must run the next build at once. Otherwise the cluster version would never be raised while there are faults. */
+/** The chance that a start uses the next build. It is high so that sometimes all members run that build at once. Otherwise the cluster version would never be raised while there are faults. */
 const NEXT_BUILD_CHANCE = 0.7;
 
 /** Chooses a build for each start of a member in an upgrade: the next one, or this one until it is found to be too old. */
@@ -12,7 +12,7 @@ export class BuildChoice {
   /** The highest cluster version in the end. */
   readonly finalVersion: number;
   #clusterVersionMax: number;
-  /** True if the operator knows that only the final build works. */
+  /** True once the operator knows that only the final build works. */
   #needsFinalBuild = false;
   #refusals = 0;
 
@@ -20,7 +20,8 @@ export class BuildChoice {
     private readonly options: { readonly mixesBuilds: boolean },
     private readonly dependencies: { readonly prng: Prng },
   ) {
-    this.finalVersion = this.#clusterVersionMax = options.mixesBuilds ? NEXT_VERSION : CLUSTER_VERSION_MAX;
+    this.finalVersion = options.mixesBuilds ? NEXT_VERSION : CLUSTER_VERSION_MAX;
+    this.#clusterVersionMax = this.finalVersion;
   }
 
   /** The highest cluster version that the last started build can apply. */
@@ -45,7 +46,7 @@ export class BuildChoice {
     this.#clusterVersionMax = isUpgraded ? this.finalVersion : CLUSTER_VERSION_MAX;
   }
 
-  /** The older build is too old. */
+  /** Records that the older build has refused to start because it is too old. */
   refused(): void {
     this.#refusals += 1;
     this.upgrade();

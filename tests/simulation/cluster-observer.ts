@@ -25,7 +25,7 @@ export class ClusterObserver {
 
   /**
    * @param now The time in the cluster's clock, in milliseconds.
-   * @param isInMargin Tells whether a put of this key may succeed during NOSPACE.
+   * @param isInMargin Returns whether a put of this key may succeed during NOSPACE.
    */
   constructor(
     private readonly now: () => number,
@@ -53,6 +53,7 @@ export class ClusterObserver {
     return this.#trace;
   }
 
+  /** Adds a line to the trace hash. */
   note(text: string): void {
     this.#trace = crc32(utf8(text), this.#trace);
   }
@@ -62,10 +63,10 @@ export class ClusterObserver {
     for (const member of members) {
       const status = member.node?.status();
       if (status === undefined || status.leader !== member.id) continue;
-      const known = this.#leaders.get(status.term);
-      if (known !== undefined && known !== member.id)
+      const knownLeader = this.#leaders.get(status.term);
+      if (knownLeader !== undefined && knownLeader !== member.id)
         throw new HistoryViolation(`two leaders in term ${status.term}`);
-      if (known === undefined) {
+      if (knownLeader === undefined) {
         this.leadersSeenAt.push(this.now());
         this.commits.leads(member, status.term);
       }
@@ -95,11 +96,11 @@ export class ClusterObserver {
       this.#revision = revision;
     }
     if (compactRevision > this.#compactRevision) this.#compactRevision = compactRevision;
-    const known = this.#effects.get(index);
-    if (known !== undefined && known !== effectHash)
+    const knownHash = this.#effects.get(index);
+    if (knownHash !== undefined && knownHash !== effectHash)
       throw new HistoryViolation(`${name} differs from another member at index ${index}`);
     this.#effects.set(index, effectHash);
-    for (let at = this.revisionTimes.length; at <= revision; at += 1) this.revisionTimes.push(this.now());
+    for (let nextRevision = this.revisionTimes.length; nextRevision <= revision; nextRevision += 1) this.revisionTimes.push(this.now());
     this.note(`${name} ${index} ${effectHash} ${this.now()}`);
   }
 }

@@ -3,7 +3,7 @@ import { HistoryViolation } from "../consistency/checkers/violation";
 import { isAtLeast } from "./log-order";
 import type { CheckedMember } from "./checked-member";
 
-/** A leader that hasn't applied the newest configuration yet counts in an older one, which may be joint. */
+/** How many recent configurations are tracked. A leader that hasn't applied the newest one yet counts quorums in an older one, which may be joint. */
 const CONFIGURATIONS_KEPT = 3;
 
 export type IsQuorum = (agrees: (id: MemberId) => boolean) => boolean;
@@ -14,16 +14,16 @@ export type IsQuorum = (agrees: (id: MemberId) => boolean) => boolean;
  * the right moment would show the mistake, and few seeds have both.
  */
 export class CommitChecker {
-  /** The unsure votes, each as "voter candidate term". */
-  readonly #unsure = new Set<string>();
+  /** The votes of members in repair that can't vouch for the candidate's log, each as "voter candidate term". */
+  readonly #unsureVotes = new Set<string>();
   #newest = { term: 0, index: 0 } as EntryId;
   #appliedIndex = 0;
   /** The last applied configurations, the newest first. */
   #configurations: readonly Configuration[];
 
   /**
-   * @param memberOf Called when an entry is committed.
-   * @param claimOf Returns the half that has ever claimed an object of the witness.
+   * @param memberOf Looks up a member. It is called when an entry is committed.
+   * @param claimOf Returns the half of the voters that has ever claimed a witness key.
    */
   constructor(
     founders: Configuration,
@@ -33,28 +33,27 @@ export class CommitChecker {
     this.#configurations = [founders];
   }
 
-  /** `by` has applied everything up to `index`. */
-  applied(by: CheckedMember, index: number): void {
+  /** Records that `member` has applied everything up to `index`. */
+  applied(member: CheckedMember, index: number): void {
     if (index <= this.#appliedIndex) return;
     this.#appliedIndex = index;
-    this.#note(by);
+    this.#recordConfiguration(member);
   }
 
   /**
-   * `by` commits everything up to `entry`. Checked before it is applied: the entry may end a joint configuration, and
-   * is not counted in the one that it creates.
+   * Checks that `member` may commit everything up to `entry`. This runs before the entry is applied, because it may end a joint configuration, and is not counted in the configuration that it creates.
    *
    * @throws {HistoryViolation}
    */
-  committed(by: CheckedMember, entry: EntryId): void {
+  committed(member: CheckedMember, entry: EntryId): void {
     if (entry.index <= this.#newest.index) return;
     this.#newest = entry;
-    const what = `${by.name} commits entry ${entry.index}`;
-    const holds = (id: MemberId): boolean => this.memberOf(id)?.holds(entry) === true;
-    const countedIn = this.#configurations.find((configuration) => this.#isQuorumOf(configuration, holds));
+    const what = `${member.name} commits entry ${entry.index}`;
+    const hasEntry = (id: MemberId): boolean => this.memberOf(id)?.holds(entry) === true;
+    const countedIn = this.#configurations.find((configuration) => this.#isQuorumOf(configuration, hasEntry));
     if (countedIn === undefined) throw new HistoryViolation(`${what}, which no quorum has on its disks`);
     const rival = [...countedIn.incoming, ...countedIn.outgoing].find(
-      (id) => !holds(id) && this.#canWin(id, countedIn),
+      (id) => !hasEntry(id) && this.#canWin(id, countedIn),
     );
     if (rival !== undefined)
       throw new HistoryViolation(`${what}, and ${this.memberOf(rival)!.name} can be elected without it`);
@@ -78,8 +77,8 @@ export class CommitChecker {
     const voted = (id: MemberId): boolean => this.memberOf(id)?.mayHaveVoted(member.id, term) === true;
     if (!this.isQuorum(voted))
       throw new HistoryViolation(`${member.name} leads term ${term}, and no quorum has voted for it`);
-    const vouched = (id: MemberId): boolean => voted(id) && !this.#unsure.has(`${id} ${member.id} ${term}`);
-    if (!this.isQuorum(vouched) && !this.#configurations.some((one) => isVouchedIn(one, vouched)))
+    const vouched = (id: MemberId): boolean => voted(id) && !this.#unsureVotes.has(`${id} ${member.id} ${term}`);
+    if (!this.isQuorum(vouched) && !this.#configurations.some((configuration) => isVouchedIn(configuration, vouched)))
       throw new HistoryViolation(
         `${member.name} leads term ${term} by votes that may hide a committed entry`,
       );
@@ -96,7 +95,7 @@ export class CommitChecker {
     if (campaign?.term !== term || isAtLeast(campaign.end, voter.logEnd)) return false;
     const { lastTerm, lastIndex } = voter.node!.status();
     if (voter.isRepairing && isAtLeast(campaign.end, { term: lastTerm, index: lastIndex } as EntryId)) {
-      this.#unsure.add(`${voter.id} ${candidate} ${term}`);
+      this.#unsureVotes.add(`${voter.id} ${candidate} ${term}`);
       return true;
     }
     const ends = `its log ends at ${campaign.end.index}, and not at ${voter.logEnd.index}`;
@@ -105,10 +104,10 @@ export class CommitChecker {
     );
   }
 
-  #note(by: CheckedMember): void {
-    const { founded, configuration } = by.state!.stateMachine.membership;
+  #recordConfiguration(member: CheckedMember): void {
+    const { founded, configuration } = member.state!.stateMachine.membership;
     const [newest] = this.#configurations;
-    if (!founded || textOf(configuration) === textOf(newest!)) return;
+    if (!founded || formatConfiguration(configuration) === formatConfiguration(newest!)) return;
     this.#configurations = [configuration, ...this.#configurations].slice(0, CONFIGURATIONS_KEPT);
   }
 
@@ -121,23 +120,23 @@ export class CommitChecker {
 
   /** Doesn't use the core's own counting, because that is being tested. */
   #isQuorumOf(configuration: Configuration, agrees: (id: MemberId) => boolean): boolean {
-    const hasQuorum = (voters: readonly MemberId[], object: string | undefined): boolean =>
+    const hasQuorum = (voters: readonly MemberId[], witnessKey: string | undefined): boolean =>
       voters.length === 0 ||
       voters.filter(agrees).length * 2 > voters.length ||
-      (object !== undefined && this.claimOf(object)?.every((id) => agrees(id as MemberId)) === true);
+      (witnessKey !== undefined && this.claimOf(witnessKey)?.every((id) => agrees(id as MemberId)) === true);
     const { incoming, outgoing, incomingObject, outgoingObject } = configuration;
     return hasQuorum(incoming, incomingObject) && hasQuorum(outgoing, outgoingObject);
   }
 }
 
-function textOf({ incoming, outgoing, incomingObject, outgoingObject }: Configuration): string {
+function formatConfiguration({ incoming, outgoing, incomingObject, outgoingObject }: Configuration): string {
   return [incoming, outgoing, incomingObject, outgoingObject].join("/");
 }
 
 /** Whether the configuration is joint, and the voters that don't vouch could not have committed an entry in either of its sets. */
 function isVouchedIn(configuration: Configuration, vouched: (id: MemberId) => boolean): boolean {
   const { incoming, incomingObject, outgoing, outgoingObject } = configuration;
-  const areTooFew = (voters: readonly MemberId[], object: string | undefined): boolean =>
-    2 * voters.filter((id) => !vouched(id)).length < voters.length + Number(object === undefined);
+  const areTooFew = (voters: readonly MemberId[], witnessKey: string | undefined): boolean =>
+    2 * voters.filter((id) => !vouched(id)).length < voters.length + Number(witnessKey === undefined);
   return outgoing.length > 0 && areTooFew(incoming, incomingObject) && areTooFew(outgoing, outgoingObject);
 }

@@ -15,8 +15,8 @@ import type { ApplierMessage } from "../../services/raft-node/src/messages/appli
  */
 export class CommitIndexChecker {
   #confirmedTo: number;
-  /** The index up to which its log can match the log of the newest leader that it has heard. */
-  #agreed = { term: 0, index: 0 };
+  /** The index up to which the member's log can match that of the newest leader from which it has received an append. */
+  #leaderMatch = { term: 0, index: 0 };
   /** The newest term in which it has voted for itself. */
   #ownTerm = 0;
 
@@ -32,11 +32,11 @@ export class CommitIndexChecker {
     if (!subject.includes(".raft.")) return;
     const { clusterId, messages } = decodePeerEnvelope(payload);
     // Ignores messages of foreign clusters, as the member does.
-    if (clusterId === this.start.log.start.identity.clusterId) messages.forEach((each) => this.#heard(each));
+    if (clusterId === this.start.log.start.identity.clusterId) messages.forEach((message) => this.#onMessage(message));
   }
 
   /** Observes messages to the log thread. */
-  logWriter(lane: ActorRef<LogWriterMessage>): ActorRef<LogWriterMessage> {
+  logWriter(channel: ActorRef<LogWriterMessage>): ActorRef<LogWriterMessage> {
     return {
       tell: (message) => {
         if (message.kind === "write") {
@@ -45,17 +45,17 @@ export class CommitIndexChecker {
           const last = entries.at(-1);
           if (last?.term === this.#ownTerm) this.#confirm(last.index);
         }
-        lane.tell(message);
+        channel.tell(message);
       },
     };
   }
 
   /** Observes messages to the apply thread. */
-  applier(lane: ActorRef<ApplierMessage>): ActorRef<ApplierMessage> {
+  applier(channel: ActorRef<ApplierMessage>): ActorRef<ApplierMessage> {
     return {
       tell: (message) => {
         if (message.kind === "apply") this.expectConfirmed();
-        lane.tell(message);
+        channel.tell(message);
       },
     };
   }
@@ -71,17 +71,17 @@ export class CommitIndexChecker {
       );
   }
 
-  #heard(message: Message): void {
+  #onMessage(message: Message): void {
     switch (message.kind) {
       case "append": {
         const { term, previous, entries, commit } = message;
         const match = previous.index + entries.length;
-        if (term > this.#agreed.term) this.#agreed = { term, index: match };
-        else if (term === this.#agreed.term) this.#agreed.index = Math.max(this.#agreed.index, match);
+        if (term > this.#leaderMatch.term) this.#leaderMatch = { term, index: match };
+        else if (term === this.#leaderMatch.term) this.#leaderMatch.index = Math.max(this.#leaderMatch.index, match);
         return this.#confirm(Math.min(commit, match));
       }
       case "heartbeat":
-        if (message.term === this.#agreed.term) this.#confirm(Math.min(message.commit, this.#agreed.index));
+        if (message.term === this.#leaderMatch.term) this.#confirm(Math.min(message.commit, this.#leaderMatch.index));
         return;
       case "install-snapshot":
         return this.#confirm(message.snapshot.index);

@@ -20,11 +20,11 @@ import type { SimulatedMember } from "./simulated-member";
  * version.
  */
 export function areLevel(all: readonly SimulatedMember[]): boolean {
-  const status = leaderOf(all)?.node?.status();
-  const members = present(all);
-  const isLevel = ({ appliedIndex, clusterVersion }: NodeStatus): boolean =>
+  const status = findLeader(all)?.node?.status();
+  const members = currentMembers(all);
+  const isCaughtUp = ({ appliedIndex, clusterVersion }: NodeStatus): boolean =>
     appliedIndex === status?.appliedIndex && clusterVersion === members[0]!.finalVersion;
-  return members.length > 0 && members.every(({ node }) => node !== undefined && isLevel(node.status()));
+  return members.length > 0 && members.every(({ node }) => node !== undefined && isCaughtUp(node.status()));
 }
 
 /**
@@ -34,7 +34,7 @@ export function areLevel(all: readonly SimulatedMember[]): boolean {
  * @throws {HistoryViolation}
  */
 export function expectAgreement(all: readonly SimulatedMember[], revisions: readonly Revision[]): void {
-  const members = present(all);
+  const members = currentMembers(all);
   if (members.length === 0) throw new HistoryViolation("there is no leader in the end");
   const statuses = members.map((member) => member.node!.status());
   const [first] = statuses;
@@ -42,8 +42,8 @@ export function expectAgreement(all: readonly SimulatedMember[], revisions: read
     if (status.clusterVersion !== members[0]!.finalVersion)
       throw new HistoryViolation(`the cluster version is ${status.clusterVersion} in the end`);
     if (status.appliedIndex !== first!.appliedIndex || status.effectHash !== first!.effectHash) {
-      const seen = statuses.map((s) => `${s.appliedIndex}:${s.effectHash}`).join(" ");
-      throw new HistoryViolation(`members differ in the end: ${seen}`);
+      const positions = statuses.map((s) => `${s.appliedIndex}:${s.effectHash}`).join(" ");
+      throw new HistoryViolation(`members differ in the end: ${positions}`);
     }
   }
   for (const revision of revisions) {
@@ -70,13 +70,13 @@ function expectSettled({ name, node, state }: SimulatedMember): void {
   if (leases > 0) throw new HistoryViolation(`${name} keeps ${leases} leases that never end`);
 }
 
-function leaderOf(members: readonly SimulatedMember[]): SimulatedMember | undefined {
+function findLeader(members: readonly SimulatedMember[]): SimulatedMember | undefined {
   return members.find((member) => member.node?.status().leader === member.id);
 }
 
 /** The members, as the leader knows them. */
-function present(members: readonly SimulatedMember[]): SimulatedMember[] {
-  const ids = leaderOf(members)
+function currentMembers(members: readonly SimulatedMember[]): SimulatedMember[] {
+  const ids = findLeader(members)
     ?.node?.status()
     .members.map(({ id }) => id);
   return members.filter(({ id }) => ids?.includes(id) === true);
@@ -116,7 +116,7 @@ function supersededRows({ store, stateMachine }: AppliedState): number {
 function unneededValues({ store, stateMachine }: AppliedState): number {
   const { compactRevision } = stateMachine.position;
   const needed = new Set<string>();
-  const kept = new KeptInHistory();
+  const retained = new KeptInHistory();
   const need = (versions: readonly StoredVersion[]): void => {
     for (const { value } of versions)
       if (value instanceof UnreadValue && value.column === "event") needed.add(hexOf(value.rowKey));
@@ -128,7 +128,7 @@ function unneededValues({ store, stateMachine }: AppliedState): number {
   }
   using history = store.scan("history", new Uint8Array(0), undefined);
   for (let row = history.next(); row !== undefined; row = history.next())
-    need(kept.add(row.key, row.value, compactRevision));
+    need(retained.add(row.key, row.value, compactRevision));
   let count = 0;
   using events = store.scan("event", new Uint8Array(0), undefined);
   for (let row = events.next(); row !== undefined; row = events.next())

@@ -4,25 +4,32 @@ import type { Boundary } from "./schedule";
 
 /** Ends a process between two of its effects, at a given boundary. */
 export class CrashPoint {
-  #set: { readonly boundary: Boundary; skip: number; readonly powerLoss: boolean } | undefined;
+  #trigger: { readonly boundary: Boundary; skip: number; readonly powerLoss: boolean } | undefined;
 
   /** The process will end when it passes `boundary`, after passing it `skip` times before. */
   set(boundary: Boundary, skip: number, powerLoss: boolean): void {
-    this.#set = { boundary, skip, powerLoss };
+    this.#trigger = { boundary, skip, powerLoss };
   }
 
   disarm(): void {
-    this.#set = undefined;
+    this.#trigger = undefined;
   }
 
-  /** @throws {ProcessEnd} */
+  /**
+   * Is called whenever the process passes a boundary.
+   *
+   * @throws {ProcessEnd} The crash point is reached.
+   */
   cross(boundary: Boundary): void {
-    const set = this.#set;
-    if (set?.boundary !== boundary || set.skip-- > 0) return;
-    throw new ProcessEnd(set.powerLoss);
+    const trigger = this.#trigger;
+    if (trigger?.boundary !== boundary) return;
+    const isSkipped = trigger.skip > 0;
+    trigger.skip -= 1;
+    if (isSkipped) return;
+    throw new ProcessEnd(trigger.powerLoss);
   }
 
-  /** Wraps `actor`: reaches the boundary before each end of a turn. */
+  /** Wraps `actor`, so that it passes the boundary before the end of each of its turns. */
   crossing<M>(boundary: Boundary, actor: Actor<M>): Actor<M> {
     return {
       receive: (message) => actor.receive(message),

@@ -20,7 +20,11 @@ export class CrashingAnchorDisk extends MemoryAnchorDisk {
     }
   }
 
-  /** @returns False if the other slot is empty. Then this one is kept. */
+  /**
+   * Corrupts one of the anchor's two slots.
+   *
+   * @returns False if the other slot is empty. Then this one stays intact.
+   */
   loseSlot(slot: number): boolean {
     const { length } = this.read();
     if (length === 0) return false;

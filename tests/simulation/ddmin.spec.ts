@@ -1,11 +1,11 @@
 import { ddmin } from "./ddmin";
 
-const NUMBERS = Array.from({ length: 40 }, (_, at) => at);
+const NUMBERS = Array.from({ length: 40 }, (_, index) => index);
 
 describe("delta debugging", () => {
   it("finds the items that only fail together", async () => {
-    const found = await ddmin(NUMBERS, (items) => [3, 17, 38].every((item) => items.includes(item)), 1000);
-    expect(found).toMatchObject({ items: [3, 17, 38], isMinimal: true });
+    const result = await ddmin(NUMBERS, (items) => [3, 17, 38].every((item) => items.includes(item)), 1000);
+    expect(result).toMatchObject({ items: [3, 17, 38], isMinimal: true });
   });
 
   it("returns nothing if no item is needed", async () => {
@@ -21,8 +21,8 @@ describe("delta debugging", () => {
   });
 
   it("stops at its limit, and reports that", async () => {
-    const found = await ddmin(NUMBERS, (items) => items.length > 30, 5);
-    expect(found).toMatchObject({ runs: 5, isMinimal: false });
-    expect(found.items.length).toBeGreaterThan(30);
+    const result = await ddmin(NUMBERS, (items) => items.length > 30, 5);
+    expect(result).toMatchObject({ runs: 5, isMinimal: false });
+    expect(result.items.length).toBeGreaterThan(30);
   });
 });

@@ -10,24 +10,24 @@ export async function ddmin<T>(
   fails: (items: readonly T[]) => boolean | Promise<boolean>,
   runsMax: number,
 ): Promise<{ readonly items: readonly T[]; readonly runs: number; readonly isMinimal: boolean }> {
-  let left = items;
+  let remaining = items;
   let parts = 2;
   let runs = 0;
   // Sizes only shrink, so the same subset is rarely tried twice.
-  while (left.length > 0) {
-    const size = Math.ceil(left.length / parts);
+  while (remaining.length > 0) {
+    const size = Math.ceil(remaining.length / parts);
     let smaller: readonly T[] | undefined;
-    for (let from = 0; from < left.length && smaller === undefined; from += size) {
-      if (runs === runsMax) return { items: left, runs, isMinimal: false };
-      const rest = [...left.slice(0, from), ...left.slice(from + size)];
+    for (let from = 0; from < remaining.length && smaller === undefined; from += size) {
+      if (runs === runsMax) return { items: remaining, runs, isMinimal: false };
+      const subset = [...remaining.slice(0, from), ...remaining.slice(from + size)];
       runs += 1;
-      if (await fails(rest)) smaller = rest;
+      if (await fails(subset)) smaller = subset;
     }
     if (smaller !== undefined) {
-      left = smaller;
+      remaining = smaller;
       parts = Math.max(2, parts - 1);
     } else if (size === 1) break;
-    else parts = Math.min(left.length, parts * 2);
+    else parts = Math.min(remaining.length, parts * 2);
   }
-  return { items: left, runs, isMinimal: true };
+  return { items: remaining, runs, isMinimal: true };
 }

@@ -10,7 +10,7 @@ export type DirectMode = "off" | "on" | "breaking";
 /** One message in this many ends its connection. */
 const MESSAGES_PER_BREAK = 200;
 
-/** Draws the mode of a seed. */
+/** Picks the mode of a seed at random. */
 export function directModeOf(seed: number): DirectMode {
   return randomPick<DirectMode>(streamOf(seed, "direct"), ["off", "on", "breaking"]);
 }
@@ -19,7 +19,7 @@ export function directOptions(mode: DirectMode): Pick<MemoryNetworkOptions, "dir
   return mode === "off" ? {} : { direct: { hasOneReceiver, acceptsReply: isReplySubject } };
 }
 
-/** A fault like others: it ends when the network heals. */
+/** Returns the fault that breaks direct links. Like other faults, it ends when the network heals. */
 export function directFaults(mode: DirectMode): Pick<NetworkFaults, "breakChance"> {
   return { breakChance: mode === "breaking" ? 1 / MESSAGES_PER_BREAK : 0 };
 }

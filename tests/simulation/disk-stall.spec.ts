@@ -14,7 +14,7 @@ const ELECTION_TIMEOUT_MS = 1000;
 
 // Goal: the cluster keeps serving when the leader's disk hangs. Method: three members on simulated disks, some of
 // which start to need minutes for a sync, while a client keeps writing.
-class Scene {
+class DiskStallScenario {
   readonly #time = new VirtualTime();
   readonly #members: readonly SimulatedMember[];
   readonly #client: SimulatedClient;
@@ -34,8 +34,8 @@ class Scene {
       },
       stallMsMax: 10 * 60_000,
     });
-    this.#members = IDS.map((memberId, at) => {
-      const name = `n${at + 1}`;
+    this.#members = IDS.map((memberId, index) => {
+      const name = `n${index + 1}`;
       return new SimulatedMember(
         {
           name,
@@ -83,7 +83,7 @@ class Scene {
   /** The leader that the other members follow. */
   get leader(): MemberId {
     const votes = this.#members.map((member) => member.node!.status().leader);
-    return votes.find((vote, at) => vote !== undefined && votes.indexOf(vote) !== at)!;
+    return votes.find((vote, index) => vote !== undefined && votes.indexOf(vote) !== index)!;
   }
 
   stall(...ids: readonly MemberId[]): void {
@@ -101,26 +101,26 @@ describe("a leader whose disk hangs", () => {
   it.each([1, 2, 3])(
     "transfers the leadership to a member with a working disk, and writes continue (seed %i)",
     (seed) => {
-      const scene = new Scene(seed);
-      scene.run(10 * ELECTION_TIMEOUT_MS);
-      const before = scene.leader;
-      expect(scene.written).toBeGreaterThan(10);
+      const scenario = new DiskStallScenario(seed);
+      scenario.run(10 * ELECTION_TIMEOUT_MS);
+      const before = scenario.leader;
+      expect(scenario.written).toBeGreaterThan(10);
 
-      scene.stall(before);
-      scene.run(3 * ELECTION_TIMEOUT_MS);
-      expect(scene.leader).not.toBe(before);
-      const written = scene.written;
-      scene.run(5 * ELECTION_TIMEOUT_MS);
-      expect(scene.written).toBeGreaterThan(written + 10);
+      scenario.stall(before);
+      scenario.run(3 * ELECTION_TIMEOUT_MS);
+      expect(scenario.leader).not.toBe(before);
+      const written = scenario.written;
+      scenario.run(5 * ELECTION_TIMEOUT_MS);
+      expect(scenario.written).toBeGreaterThan(written + 10);
     },
   );
 
   it.each([1])("stays the leader if no other disk is better (seed %i)", (seed) => {
-    const scene = new Scene(seed);
-    scene.run(10 * ELECTION_TIMEOUT_MS);
-    const before = scene.leader;
-    scene.stall(...IDS);
-    scene.run(10 * ELECTION_TIMEOUT_MS);
-    expect(scene.leader).toBe(before);
+    const scenario = new DiskStallScenario(seed);
+    scenario.run(10 * ELECTION_TIMEOUT_MS);
+    const before = scenario.leader;
+    scenario.stall(...IDS);
+    scenario.run(10 * ELECTION_TIMEOUT_MS);
+    expect(scenario.leader).toBe(before);
   });
 });

@@ -27,14 +27,14 @@ describe("a drawn schedule", () => {
       { length: 50 },
       (_, seed) => new Set(drawSchedule(seed, OPTIONS).map(({ kind }) => kind)),
     );
-    for (const kind of DRAWN_FAULTS) expect(kinds.filter((of) => of.has(kind)).length).toBeGreaterThan(2);
-    for (const of of kinds) expect(DRAWN_FAULTS.every((kind) => of.has(kind))).toBe(false);
+    for (const kind of DRAWN_FAULTS) expect(kinds.filter((seedKinds) => seedKinds.has(kind)).length).toBeGreaterThan(2);
+    for (const seedKinds of kinds) expect(DRAWN_FAULTS.every((kind) => seedKinds.has(kind))).toBe(false);
   });
 
   it("has the same faults with and without an operator", () => {
-    const faults = (operated: boolean) =>
-      drawSchedule(7, { ...OPTIONS, operated }).filter(({ kind }) =>
-        DRAWN_FAULTS.some((drawn) => drawn === kind),
+    const faults = (hasOperator: boolean) =>
+      drawSchedule(7, { ...OPTIONS, operated: hasOperator }).filter(({ kind }) =>
+        DRAWN_FAULTS.some((randomKind) => randomKind === kind),
       );
     expect(faults(true)).toEqual(faults(false));
   });

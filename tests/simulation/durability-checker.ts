@@ -14,7 +14,7 @@ type TermAndVote = Pick<HardState, "term" | "vote">;
 const CHANGES_OF_ATTRIBUTES = ["publish", "raise-version", "update"];
 
 /** An outstanding write to the log. */
-interface Outstanding extends TermAndVote {
+interface OutstandingWrite extends TermAndVote {
   readonly id: number;
   readonly isNewTerm: boolean;
   readonly isNewVote: boolean;
@@ -33,26 +33,26 @@ export class DurabilityChecker {
   #end: EntryId = { term: 0, index: 0 } as EntryId;
   /** The term and vote of the last write. */
   #written = this.#revealed;
-  #outstanding: Outstanding[] = [];
+  #outstanding: OutstandingWrite[] = [];
   /**
    * True if it has written nothing since it entered its term. Messages that it held back before may leave only now.
    */
   #hasNewTerm = false;
   /** The last written entry. */
   #last: EntryId | undefined;
-  /** The first index of the last term, and the index of the last configuration entry. */
-  #beganAt = 0;
-  #configuredAt = 0;
+  /** The index of the first entry of the last term. `#lastConfigurationIndex` is that of the last configuration entry. */
+  #termStartIndex = 0;
+  #lastConfigurationIndex = 0;
   #isRepairing = false;
   /** The term in which it has voted for a candidate that lacks entries which it has lost. */
-  #unsureIn: Term | undefined;
+  #unsureVoteTerm: Term | undefined;
   #campaign: Campaign | undefined;
   /** The newest configuration entry that is committed but not applied. */
-  #reconfiguresAt = Infinity;
+  #pendingConfigurationIndex = Infinity;
   /** The indexes of the entries in its log that change the voters. */
   #changes: LogIndex[] = [];
   /** The last entry in its log that removes a member. */
-  #removalAt = 0;
+  #removalIndex = 0;
   /** The last entry that this process has reported as applied. */
   #applied = 0;
   /** For a leader that has committed nothing yet: the first entry of its term, and the commit index before. */
@@ -91,10 +91,14 @@ export class DurabilityChecker {
 
   /** True if its log removes a member after `index`. */
   removesAfter(index: number): boolean {
-    return this.#removalAt > index && this.#changes.includes(this.#removalAt as LogIndex);
+    return this.#removalIndex > index && this.#changes.includes(this.#removalIndex as LogIndex);
   }
 
-  /** A process starts with this data. @throws {HistoryViolation} */
+  /**
+   * Checks the data with which a process of the member starts.
+   *
+   * @throws {HistoryViolation}
+   */
   begins({ hardState, promised }: StartDecision): void {
     const { term, vote } = hardState;
     this.#expectOneVote(hardState, this.#revealed);
@@ -104,45 +108,52 @@ export class DurabilityChecker {
     if (!isAtLeast(promised?.at ?? end, this.#end))
       this.#violated(`does not detect that its log has lost entry ${this.#end.index}`);
     if (!this.#isRepairing) this.#end = end;
-    this.#revealed = this.#written = { term, vote };
+    this.#written = { term, vote };
+    this.#revealed = this.#written;
     this.#outstanding = [];
     this.#hasNewTerm = false;
     this.#last = undefined;
-    this.#beganAt = this.#configuredAt = this.#applied = 0;
-    this.#reconfiguresAt = Infinity;
+    this.#termStartIndex = 0;
+    this.#lastConfigurationIndex = 0;
+    this.#applied = 0;
+    this.#pendingConfigurationIndex = Infinity;
     this.#termStart = undefined;
   }
 
   /** Observes messages to the log thread. */
-  logWriter(lane: ActorRef<LogWriterMessage>): ActorRef<LogWriterMessage> {
+  logWriter(channel: ActorRef<LogWriterMessage>): ActorRef<LogWriterMessage> {
     return {
       tell: (message) => {
         if (message.kind === "write") this.#writing(message);
-        lane.tell(message);
+        channel.tell(message);
       },
     };
   }
 
   /** Observes messages to the apply thread. */
-  applier(lane: ActorRef<ApplierMessage>): ActorRef<ApplierMessage> {
+  applier(channel: ActorRef<ApplierMessage>): ActorRef<ApplierMessage> {
     return {
       tell: (message) => {
         if (message.kind === "apply") {
           this.#expectOwnCommit();
           this.#applying(message.entries);
         }
-        lane.tell(message);
+        channel.tell(message);
       },
     };
   }
 
-  /** It has applied everything up to `index`. */
+  /** Records that the member has applied everything up to `index`. */
   applied(index: number): void {
     this.#applied = index;
-    if (index >= this.#reconfiguresAt) this.#reconfiguresAt = Infinity;
+    if (index >= this.#pendingConfigurationIndex) this.#pendingConfigurationIndex = Infinity;
   }
 
-  /** It is told that write `id` and all before it are durable. @throws {HistoryViolation} They are not. */
+  /**
+   * Is called when the member learns that write `id` and all before it are durable.
+   *
+   * @throws {HistoryViolation} They are not.
+   */
   persisted(id: number): void {
     for (
       let write = this.#outstanding[0];
@@ -165,29 +176,32 @@ export class DurabilityChecker {
       this.#violated(`would not detect it if its log lost entry ${this.#end.index}`);
   }
 
-  /** It publishes this message. @throws {HistoryViolation} */
+  /**
+   * Checks a message that the member publishes.
+   *
+   * @throws {HistoryViolation}
+   */
   publishes(subject: string, payload: Uint8Array): void {
-    const mayBreakWord = this.#outstanding.length > 0 || this.#hasNewTerm || this.#isRepairing;
+    const mayRevealUndurable = this.#outstanding.length > 0 || this.#hasNewTerm || this.#isRepairing;
     const mayBeBehind = (this.#changes.at(-2) ?? 0) > this.#applied;
-    if (!(mayBreakWord || mayBeBehind) || !subject.includes(".raft.")) return;
+    if (!(mayRevealUndurable || mayBeBehind) || !subject.includes(".raft.")) return;
     for (const message of decodePeerEnvelope(payload).messages) {
       if (message.kind === "pre-vote") this.#expectKnownVoters(message.last.index);
-      if (!mayBreakWord) continue;
-      // Answers of an older term may be wrong by now. Its messages as a leader stay correct, and may be sent a little
-      // later.
+      if (!mayRevealUndurable) continue;
+      // Responses of an older term may be wrong by now. The member's messages as a leader stay correct, and may be sent a little later.
       if (message.kind !== "append" && message.term < this.#written.term)
         this.#violated(`answers for term ${message.term} in term ${this.#written.term}`);
       if (message.kind === "pre-vote" && this.#isRepairing)
         this.#violated(`asks for votes although its log has lost entry ${this.#end.index}`);
-      if (message.kind === "vote-response" && message.granted && message.term === this.#unsureIn)
+      if (message.kind === "vote-response" && message.granted && message.term === this.#unsureVoteTerm)
         this.#violated(`votes in full for a candidate without its lost entry ${this.#end.index}`);
-      const what = this.#undurable(message);
-      if (what !== undefined) this.#violated(`revealed ${what} before it was durable`);
+      const undurablePart = this.#undurable(message);
+      if (undurablePart !== undefined) this.#violated(`revealed ${undurablePart} before it was durable`);
     }
   }
 
   #applying(entries: readonly Entry[]): void {
-    for (const { type, index } of entries) if (type === "configuration") this.#reconfiguresAt = index;
+    for (const { type, index } of entries) if (type === "configuration") this.#pendingConfigurationIndex = index;
     const { term, index } = entries.at(-1)!;
     this.heard.committed({ term, index });
   }
@@ -195,22 +209,22 @@ export class DurabilityChecker {
   #writing({ id, write }: Extract<LogWriterMessage, { kind: "write" }>): void {
     const { restart, truncateFrom, entries, hardState } = write;
     if (restart?.keepsEntries === false) this.#last = restart.snapshot;
-    if (restart !== undefined || (truncateFrom ?? Infinity) <= this.#configuredAt) this.#configuredAt = 0;
+    if (restart !== undefined || (truncateFrom ?? Infinity) <= this.#lastConfigurationIndex) this.#lastConfigurationIndex = 0;
     const end = truncateFrom ?? entries[0]?.index ?? Infinity;
     if ((this.#changes.at(-1) ?? 0) >= end) this.#changes = this.#changes.filter((index) => index < end);
     if (restart?.keepsEntries === false) this.#changes = [];
     for (const entry of entries) {
-      this.#expectBeginning(entry);
+      this.#checkFirstEntryOfTerm(entry);
       if (entry.type === "configuration") this.#expectOneChange(entry);
-      if (changesVoters(entry)) this.#noteChange(entry);
+      if (changesVoters(entry)) this.#recordVoterChange(entry);
     }
     const before = this.#written;
     const { term, vote } = hardState ?? before;
     this.#expectOneVote({ term, vote }, before);
     const isNewTerm = term !== before.term;
     this.#hasNewTerm = isNewTerm || (this.#hasNewTerm && this.#outstanding.length > 0);
-    if (isNewTerm && vote === this.member.id) this.#campaigns(term);
-    else if (vote !== undefined && (isNewTerm || before.vote === undefined)) this.#votes(vote, term);
+    if (isNewTerm && vote === this.member.id) this.#onCampaign(term);
+    else if (vote !== undefined && (isNewTerm || before.vote === undefined)) this.#onVote(vote, term);
     this.#outstanding.push({
       id,
       term,
@@ -222,8 +236,8 @@ export class DurabilityChecker {
     this.#written = { term, vote };
   }
 
-  #noteChange({ index, data }: Entry): void {
-    if (decodeMembershipEntry(data).change.kind === "remove") this.#removalAt = index;
+  #recordVoterChange({ index, data }: Entry): void {
+    if (decodeMembershipEntry(data).change.kind === "remove") this.#removalIndex = index;
     this.#changes.push(index);
     this.heard.changeWritten();
   }
@@ -236,19 +250,19 @@ export class DurabilityChecker {
   }
 
   /** The first entry of a term is the leader's own. The leader needs it to learn what is committed (thesis §6.4). */
-  #expectBeginning({ term, index, type, data }: Entry): void {
+  #checkFirstEntryOfTerm({ term, index, type, data }: Entry): void {
     const before = this.#last;
     this.#last = { term, index };
     // With a witness, a leader appends further empty entries.
-    if (type === "empty" && !(this.hasWitness && before?.term === term)) this.#begins(term, index);
+    if (type === "empty" && !(this.hasWitness && before?.term === term)) this.#onTermStart(term, index);
     // The source of a recovery writes its entry while its Raft is stopped.
     if (type === "configuration" && decodeMembershipEntry(data).change.kind === "recover") return;
     if (before?.index === index - 1 && before.term < term && type !== "empty")
       this.#violated(`has a log in which term ${term} begins with a ${type}`);
   }
 
-  #begins(term: Term, index: LogIndex): void {
-    this.#beganAt = index;
+  #onTermStart(term: Term, index: LogIndex): void {
+    this.#termStartIndex = index;
     const status = this.member.node?.status();
     const leads = status?.leader === this.member.id && status.term === term;
     this.#termStart = leads ? { at: index, commit: status.commitIndex } : undefined;
@@ -273,13 +287,13 @@ export class DurabilityChecker {
    * change (thesis §4.1).
    */
   #expectOneChange({ index }: Entry): void {
-    const before = this.#configuredAt;
-    this.#configuredAt = index;
+    const before = this.#lastConfigurationIndex;
+    this.#lastConfigurationIndex = index;
     const status = this.member.node?.status();
     if (status?.leader !== this.member.id) return;
     if (before < index && before > status.appliedIndex)
       this.#violated(`changes the membership at ${index}, but has not applied the change at ${before}`);
-    if (status.commitIndex < this.#beganAt)
+    if (status.commitIndex < this.#termStartIndex)
       this.#violated(`changes the membership before its term has begun`);
   }
 
@@ -287,28 +301,28 @@ export class DurabilityChecker {
   #undurable(message: Message): string | undefined {
     const { kind, term } = message;
     if (kind === "pre-vote" || kind === "pre-vote-response") return undefined; // its term is one that nobody has entered
-    const isOnItsWay = (is: (write: Outstanding) => boolean): boolean => this.#outstanding.some(is);
-    if (term === this.#written.term && isOnItsWay(({ isNewTerm }) => isNewTerm)) return `term ${term}`;
+    const isOutstanding = (matches: (write: OutstandingWrite) => boolean): boolean => this.#outstanding.some(matches);
+    if (term === this.#written.term && isOutstanding(({ isNewTerm }) => isNewTerm)) return `term ${term}`;
     if (
       kind === "vote-response" &&
       (message.granted || message.unsure) &&
-      isOnItsWay(({ isNewVote }) => isNewVote)
+      isOutstanding(({ isNewVote }) => isNewVote)
     )
       return `its vote in term ${term}`;
     if (kind !== "append-response" || message.outcome.kind !== "accepted") return undefined;
     const { match } = message.outcome;
-    return isOnItsWay(({ from = Infinity }) => from <= match) ? `entry ${match}` : undefined;
+    return isOutstanding(({ from = Infinity }) => from <= match) ? `entry ${match}` : undefined;
   }
 
-  /** Skipped during a write, because the disk doesn't show the end of the log then. */
-  #votes(candidate: MemberId, term: Term): void {
-    if (this.#outstanding.length === 0 && this.heard.voted(candidate, term)) this.#unsureIn = term;
+  /** Reports a vote to the listeners. It is skipped during a write, because the disk doesn't show the end of the log then. */
+  #onVote(candidate: MemberId, term: Term): void {
+    if (this.#outstanding.length === 0 && this.heard.voted(candidate, term)) this.#unsureVoteTerm = term;
   }
 
-  #campaigns(term: Term): void {
+  #onCampaign(term: Term): void {
     this.#campaign = { term, end: this.#last ?? this.log.end };
     if (this.#isRepairing) this.#violated(`campaigns although its log has lost entry ${this.#end.index}`);
-    if (this.#reconfiguresAt < Infinity && this.member.node!.status().heldIndex === 0)
+    if (this.#pendingConfigurationIndex < Infinity && this.member.node!.status().heldIndex === 0)
       this.#violated("campaigns before it has applied a committed configuration");
   }
 

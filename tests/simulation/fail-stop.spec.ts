@@ -31,8 +31,8 @@ describe("a simulated member that can't write its log", () => {
         ["meanwhile/", meanwhile],
         ["after/", after],
       ] as const) {
-        const kept = await cluster.keys(prefix);
-        expect([...acknowledged].filter((key) => !kept.has(key))).toEqual([]);
+        const stored = await cluster.keys(prefix);
+        expect([...acknowledged].filter((key) => !stored.has(key))).toEqual([]);
       }
       expect(new Set(cluster.effects).size).toBe(1);
       expect(cluster.effects).toHaveLength(3);

@@ -15,10 +15,10 @@ export class FailingState extends AppliedState {
   override stateMachineOn(store: KeyValueStore<StateColumn>): StateMachine {
     const machine = super.stateMachineOn(store);
     const apply = machine.apply.bind(machine);
-    machine.apply = (entries, ...rest) => {
+    machine.apply = (entries, ...otherArgs) => {
       if (this.fails() && entries.some(({ commands }) => commands.some(({ kind }) => kind === "put")))
         throw new TypeError("planted");
-      return apply(entries, ...rest);
+      return apply(entries, ...otherArgs);
     };
     return machine;
   }

@@ -10,7 +10,7 @@ describe("rareFaults", () => {
 
   it("names the kinds that were rare or missing", () => {
     const { ring: _, ...rest } = all;
-    const counts = Array.from({ length: 100 }, (_seed, at) => (at < 2 ? all : rest));
+    const counts = Array.from({ length: 100 }, (_seed, index) => (index < 2 ? all : rest));
     expect(rareFaults(counts)).toEqual(["ring: 2 in 100 seeds"]);
     expect(rareFaults([{}])).toHaveLength(DRAWN_FAULTS.length);
   });

@@ -11,7 +11,7 @@ export function rareFaults(
   kinds: readonly FaultKind[] = DRAWN_FAULTS,
 ): string[] {
   return kinds.flatMap((kind) => {
-    const done = counts.reduce((sum, { [kind]: count = 0 }) => sum + count, 0);
-    return done <= counts.length / SEEDS_PER_FAULT ? [`${kind}: ${done} in ${counts.length} seeds`] : [];
+    const total = counts.reduce((sum, { [kind]: count = 0 }) => sum + count, 0);
+    return total <= counts.length / SEEDS_PER_FAULT ? [`${kind}: ${total} in ${counts.length} seeds`] : [];
   });
 }

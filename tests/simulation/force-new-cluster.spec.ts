@@ -17,16 +17,16 @@ const STEADY = { turnMsMax: 20, stallChance: 0, stallMsMax: 0 };
 // Goal: check --force-new-cluster. Method: three members on simulated disks lose power while they write. The former
 // leader becomes a new cluster. The others restart in their old cluster, where they are a majority.
 describe("a new cluster from the leader of a lost one", () => {
-  it.each(Array.from({ length: 6 }, (_, at) => at + 1))(
+  it.each(Array.from({ length: 6 }, (_, index) => index + 1))(
     "has every acknowledged write, and receives nothing of the former one (seed %i)",
     (seed) => {
       const time = new VirtualTime();
       const prng = seededPrng(seed);
       const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng });
       const subjects = new Subjects(parseClusterName(FORMER.name));
-      const members = IDS.map((memberId, at) => {
+      const members = IDS.map((memberId, index) => {
         const options = {
-          name: `n${at + 1}`,
+          name: `n${index + 1}`,
           memberId,
           clusterId: FORMER.id,
           configuration: { incoming: IDS, outgoing: [], learners: [] },
@@ -97,7 +97,7 @@ describe("a new cluster from the leader of a lost one", () => {
       };
       const [written] = reader.operations.map(({ outcome }) => outcome);
       if (written?.kind !== "ok") throw new Error("the new cluster takes no writes");
-      for (let again = 0; again < 5; again += 1)
+      for (let attempt = 0; attempt < 5; attempt += 1)
         expect(read("whose")).toMatchObject([{ modRevision: written.revision }]);
 
       const operations = writers.flatMap((writer) => writer.operations);

@@ -10,9 +10,9 @@ import { HistoryViolation } from "../consistency/checkers/violation";
  * @throws {HistoryViolation}
  */
 export function expectFresh(operations: readonly Operation[], revisionTimes: readonly number[]): void {
-  const answered = operations.filter(isOk).filter((operation) => !isSerializable(operation));
+  const successful = operations.filter(isOk).filter((operation) => !isSerializable(operation));
   let newest = 0;
-  for (const { client, calledAt, outcome } of answered.sort((a, b) => a.calledAt - b.calledAt)) {
+  for (const { client, calledAt, outcome } of successful.sort((a, b) => a.calledAt - b.calledAt)) {
     while ((revisionTimes[newest + 1] ?? Infinity) < calledAt) newest += 1;
     if (outcome.revision < newest)
       throw new HistoryViolation(

@@ -29,15 +29,12 @@ export interface HealingClusterOptions {
 export const SPARE_AFTER_MS = 8000;
 const STEP_MS = 50;
 const WRITE_EVERY_MS = 500;
-/** The promise to users. */
-const HEALED_MS = 60_000;
+/** The time within which healing must finish, as the manual guarantees. */
+const HEALING_MS_MAX = 60_000;
 const SPEED = { turnMsMax: 4, stallChance: 0, stallMsMax: 0 };
 const NO_MEMBERS: Configuration = { incoming: [], outgoing: [], learners: [] };
 
-/**
- * Hosts with --auto-heal under steady writes. All the time it checks the safety of Raft, which two clusters would break, and that
- * the number of voters never falls.
- */
+/** A cluster of hosts with --auto-heal under steady writes. It continuously checks the safety of Raft, which a split brain would break, and that the number of voters never falls. */
 export class HealingCluster {
   readonly time = new VirtualTime();
   readonly prng: Prng;
@@ -46,7 +43,7 @@ export class HealingCluster {
   readonly hosts: HealingHost[] = [];
   /** The names of the hosts whose next sync of the log takes hours. */
   readonly hangingDisks = new Set<string>();
-  /** The newest one that a member has applied. */
+  /** The newest membership that any member has applied. */
   membership: Membership | undefined;
   /** The number of voters that it must have. */
   size: number;
@@ -72,17 +69,17 @@ export class HealingCluster {
     this.witness = new SimulatedWitness(time, this.prng);
     const founders = {
       ...NO_MEMBERS,
-      incoming: Array.from({ length: options.voters }, () => this.#drawId()),
+      incoming: Array.from({ length: options.voters }, () => this.#nextId()),
     };
     this.#commits = new CommitChecker(
       founders,
       (id) => this.#members.find((member) => member.id === id),
-      (object) => this.witness.claimOf(object),
+      (witnessKey) => this.witness.claimOf(witnessKey),
     );
     this.#quorums = new QuorumChecker({ now, subjects, commits: this.#commits });
     this.#observer = new ClusterObserver(now, this.#commits, this.#quorums);
-    for (const [at, id] of founders.incoming.entries()) {
-      const name = `n${at + 1}`;
+    for (const [index, id] of founders.incoming.entries()) {
+      const name = `n${index + 1}`;
       this.addHost(name, "return").volume = { id, member: this.#newMember(name, id, founders) };
     }
     const transport = this.network.connect("gateway");
@@ -121,7 +118,7 @@ export class HealingCluster {
         time: this.time,
         network: this.network,
         subjects: this.subjects,
-        drawId: () => this.#drawId(),
+        drawId: () => this.#nextId(),
         join: (id) => this.#newMember(name, id, NO_MEMBERS),
       },
     );
@@ -140,15 +137,19 @@ export class HealingCluster {
     }
   }
 
-  /** @throws {HistoryViolation} It takes more than a minute. */
+  /**
+   * Advances time until a condition holds.
+   *
+   * @throws {HistoryViolation} It takes more than a minute.
+   */
   async until(what: string, isReached: () => boolean): Promise<void> {
     for (let passed = 0; !isReached(); passed += STEP_MS) {
-      if (passed >= HEALED_MS) {
-        const said = [
+      if (passed >= HEALING_MS_MAX) {
+        const reasons = [
           this.leader?.member?.node?.status().healing,
           ...this.hosts.map(({ verdict }) => (verdict?.kind === "granted" ? "" : verdict?.why)),
         ];
-        throw new HistoryViolation(`not within a minute: ${what}. ${said.filter(Boolean).join("; ")}`);
+        throw new HistoryViolation(`not within a minute: ${what}. ${reasons.filter(Boolean).join("; ")}`);
       }
       await this.pass(STEP_MS);
     }
@@ -179,12 +180,12 @@ export class HealingCluster {
   /** Resolves with the milliseconds until a new write was acknowledged. Like a client, it repeats one that fails. */
   async timeToWrite(): Promise<number> {
     const since = this.time.now();
-    let at: number | undefined;
+    let acknowledgedAt: number | undefined;
     await this.until("a write", () => {
-      this.#write(`key${this.time.now()}t`, () => (at ??= this.time.now()));
-      return at !== undefined;
+      this.#write(`key${this.time.now()}t`, () => (acknowledgedAt ??= this.time.now()));
+      return acknowledgedAt !== undefined;
     });
-    return at! - since;
+    return acknowledgedAt! - since;
   }
 
   /** Reads the newest acknowledged key. The checkers see whether its leader had a quorum, and the key must be there. */
@@ -207,7 +208,7 @@ export class HealingCluster {
     });
   }
 
-  #drawId(): MemberId {
+  #nextId(): MemberId {
     return (this.#lastId += 1n) as MemberId;
   }
 
@@ -235,15 +236,15 @@ export class HealingCluster {
       },
       {
         ...{ time: this.time, prng: this.prng, network: this.network, subjects: this.subjects },
-        applied: (...what) => {
-          this.#observer.applied(...what);
-          if (what[1].index > this.#appliedIndex)
-            this.#applied(what[1].index, what[0].state!.stateMachine.membership);
+        applied: (applier, position, events) => {
+          this.#observer.applied(applier, position, events);
+          if (position.index > this.#appliedIndex)
+            this.#applied(position.index, applier.state!.stateMachine.membership);
         },
-        voted: (...what) => this.#commits.votes(...what),
-        committed: (...what) => {
-          this.#commits.committed(...what);
-          this.#quorums.committed(...what);
+        voted: (...args) => this.#commits.votes(...args),
+        committed: (...args) => {
+          this.#commits.committed(...args);
+          this.#quorums.committed(...args);
         },
         quorums: this.#quorums,
         spaceAlarm: () => undefined,

@@ -29,7 +29,7 @@ export class HealingHost {
   /** The leader's last response. */
   verdict: Verdict | undefined;
   #process: object | undefined;
-  #isAsking = false;
+  #isRequestingAdmission = false;
 
   constructor(
     private readonly options: {
@@ -55,7 +55,7 @@ export class HealingHost {
 
   crash(): void {
     this.#process = undefined;
-    this.#isAsking = false;
+    this.#isRequestingAdmission = false;
     if (this.member?.running === true) this.member.crash(true);
     else this.dependencies.network.crash(this.#machine);
   }
@@ -63,8 +63,8 @@ export class HealingHost {
   /** Lets a started host do what its volume calls for. */
   step(): void {
     const { member } = this;
-    if (this.#process === undefined || this.#isAsking || member?.running === true) return;
-    if (member === undefined || member.retired) void this.#ask(this.#process);
+    if (this.#process === undefined || this.#isRequestingAdmission || member?.running === true) return;
+    if (member === undefined || member.retired) void this.#requestAdmission(this.#process);
     else member.start();
   }
 
@@ -72,12 +72,12 @@ export class HealingHost {
     return this.options.machine ?? this.name;
   }
 
-  async #ask(process: object): Promise<void> {
-    const { time, network, subjects, drawId, join } = this.dependencies;
+  async #requestAdmission(process: object): Promise<void> {
+    const { time, network, subjects, drawId: nextId, join } = this.dependencies;
     const { name, requestedRole } = this.options;
     const { volume } = this;
     const formerId = volume.member?.id;
-    const id = formerId === undefined ? (volume.id ??= drawId()) : drawId();
+    const id = formerId === undefined ? (volume.id ??= nextId()) : nextId();
     const applicant = {
       id,
       formerId,
@@ -87,14 +87,14 @@ export class HealingHost {
       clientUrls: [],
       clusterVersionMax: CLUSTER_VERSION_MAX,
     };
-    this.#isAsking = true;
+    this.#isRequestingAdmission = true;
     const transport = network.connect(this.#machine);
     const request = { kind: "admit", applicant, isTrial: formerId !== undefined } as const;
     const verdict = await askLeader(request, { transport, subjects, clock: time });
     await pause(RETRY_MS, time);
     if (this.#process !== process) return;
     network.crash(this.#machine);
-    this.#isAsking = false;
+    this.#isRequestingAdmission = false;
     this.verdict = verdict;
     if (verdict.kind === "expired") volume.id = undefined;
     if (verdict.kind !== "granted") return;

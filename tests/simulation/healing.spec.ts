@@ -6,10 +6,10 @@ import { encodeHealMessage } from "../../services/raft-node/src/healing/heal-mes
 import { HealingCluster, SPARE_AFTER_MS, type HealingClusterOptions } from "./healing-cluster";
 import type { HealingHost, Volume } from "./healing-host";
 
-const SEEDS = Array.from({ length: Number(process.env["QUORATE_SEEDS"] ?? 4) }, (_, at) => at + 1);
+const SEEDS = Array.from({ length: Number(process.env["QUORATE_SEEDS"] ?? 4) }, (_, index) => index + 1);
 const ROUNDS = 3;
 
-async function started(options: HealingClusterOptions): Promise<HealingCluster> {
+async function startCluster(options: HealingClusterOptions): Promise<HealingCluster> {
   const cluster = new HealingCluster(options);
   await cluster.healed();
   return cluster;
@@ -29,16 +29,16 @@ function followers(cluster: HealingCluster): HealingHost[] {
 }
 
 /** Crashes and partitions, also of the leader and of the member that heals. They all end. */
-async function disturb(cluster: HealingCluster, healing: HealingHost): Promise<void> {
+async function injectFaults(cluster: HealingCluster, healing: HealingHost): Promise<void> {
   const { prng, hosts, network } = cluster;
   const any = (): HealingHost => hosts[randomInteger(prng, 0, hosts.length - 1)]!;
   for (let left = randomInteger(prng, 0, 4); left > 0; left -= 1) {
     const { membership } = cluster;
     // Half of the faults come right after a step of the healing.
-    const isAimed = randomInteger(prng, 0, 1) === 0;
+    const isAfterHealingStep = randomInteger(prng, 0, 1) === 0;
     for (
       let wait = randomInteger(prng, 1, 160);
-      wait > 0 && !(isAimed && cluster.membership !== membership);
+      wait > 0 && !(isAfterHealingStep && cluster.membership !== membership);
       wait -= 1
     )
       await cluster.pass(50);
@@ -57,13 +57,13 @@ describe("a simulated cluster that heals", () => {
   it.each(SEEDS)(
     "loses nothing and ends with all voters, with seed %d",
     async (seed) => {
-      const cluster = await started({ seed, voters: seed % 4 === 3 ? 5 : 3 });
+      const cluster = await startCluster({ seed, voters: seed % 4 === 3 ? 5 : 3 });
       if (seed % 3 === 0) cluster.addHost("spare", "spare");
       await cluster.healed();
       for (let round = 0; round < ROUNDS; round += 1) {
         const host = cluster.hosts[randomInteger(cluster.prng, 0, cluster.hosts.length - 1)]!;
         const former = mount(host);
-        await disturb(cluster, host);
+        await injectFaults(cluster, host);
         // The volume had only failed to mount. Its return hides the new one, which is a second loss if that votes already.
         if (randomInteger(cluster.prng, 0, 3) === 0 && (cluster.isWhole || !cluster.voters.includes(host))) {
           const wasWhole = cluster.isWhole;
@@ -79,7 +79,7 @@ describe("a simulated cluster that heals", () => {
   );
 
   it("keeps a member that only the leader can't hear, despite a spare and a second process of its name", async () => {
-    const cluster = await started({ seed: 1, voters: 3 });
+    const cluster = await startCluster({ seed: 1, voters: 3 });
     cluster.addHost("spare", "spare");
     await cluster.healed();
     const before = cluster.membership;
@@ -93,26 +93,26 @@ describe("a simulated cluster that heals", () => {
   });
 
   it("lets a spare take the place of a silent voter, which comes back as a spare", async () => {
-    const cluster = await started({ seed: 2, voters: 3 });
+    const cluster = await startCluster({ seed: 2, voters: 3 });
     const spare = cluster.addHost("spare", "spare");
     await cluster.healed();
-    const silent = cluster.leader!;
-    silent.crash();
+    const unresponsive = cluster.leader!;
+    unresponsive.crash();
     await cluster.pass(SPARE_AFTER_MS);
     expect(cluster.voters).not.toContain(spare);
     await cluster.until("the spare votes", () => cluster.voters.includes(spare));
-    silent.start();
+    unresponsive.start();
     await cluster.healed();
 
     expect(cluster.membership!.members.filter(({ standing }) => standing === "spare")).toMatchObject([
-      { name: silent.name },
+      { name: unresponsive.name },
     ]);
     await cluster.expectNothingLost();
   });
 
   // A voter would learn of its removal when it asks for votes. A spare never asks.
   it("admits a spare again that comes back with the volume of a replaced id", async () => {
-    const cluster = await started({ seed: 2, voters: 3 });
+    const cluster = await startCluster({ seed: 2, voters: 3 });
     const spare = cluster.addHost("spare", "spare");
     await cluster.healed();
     const replacedId = spare.member!.id;
@@ -128,7 +128,7 @@ describe("a simulated cluster that heals", () => {
   });
 
   it("lets a spare take the place of a voter whose disk hangs", async () => {
-    const cluster = await started({ seed: 2, voters: 3 });
+    const cluster = await startCluster({ seed: 2, voters: 3 });
     const spare = cluster.addHost("spare", "spare");
     await cluster.healed();
     const [hanging] = followers(cluster) as [HealingHost];
@@ -139,7 +139,7 @@ describe("a simulated cluster that heals", () => {
   });
 
   it("lets a machine with a new name replace a dead voter, although another cluster answers under that id", async () => {
-    const cluster = await started({ seed: 2, voters: 3 });
+    const cluster = await startCluster({ seed: 2, voters: 3 });
     const [dead] = followers(cluster) as [HealingHost];
     dead.crash();
     const transport = cluster.network.connect("other");
@@ -159,7 +159,7 @@ describe("a simulated cluster that heals", () => {
     );
     // Only the witness hears the other cluster, and would keep the dead voter.
     cluster.network.faults.cut(cluster.leader!.name, "other");
-    const asked = askMember(followers(cluster)[1]!.member!.id, { kind: "survey", history, about: [] }, 1000, {
+    const surveyResponse = askMember(followers(cluster)[1]!.member!.id, { kind: "survey", history, about: [] }, 1000, {
       transport,
       subjects,
     });
@@ -167,11 +167,11 @@ describe("a simulated cluster that heals", () => {
     await cluster.until("the new machine votes", () => cluster.voters.includes(fresh));
 
     expect(cluster.voters).not.toContain(dead);
-    expect(await asked).toBeUndefined();
+    expect(await surveyResponse).toBeUndefined();
   });
 
   it("grows by a machine that joins while a voter restarts", async () => {
-    const cluster = await started({ seed: 2, voters: 3 });
+    const cluster = await startCluster({ seed: 2, voters: 3 });
     const [restarting] = followers(cluster) as [HealingHost];
     restarting.crash();
     cluster.size = 4;
@@ -184,7 +184,7 @@ describe("a simulated cluster that heals", () => {
   });
 
   it("grows by members that join at once", async () => {
-    const cluster = await started({ seed: 3, voters: 1 });
+    const cluster = await startCluster({ seed: 3, voters: 1 });
     cluster.size = 3;
     for (const name of ["n2", "n3"]) cluster.addHost(name, "voter");
     await cluster.healed();
@@ -193,7 +193,7 @@ describe("a simulated cluster that heals", () => {
   });
 
   it("waits with two of three wiped, and says why", async () => {
-    const cluster = await started({ seed: 4, voters: 3 });
+    const cluster = await startCluster({ seed: 4, voters: 3 });
     const before = cluster.membership;
     const wiped = followers(cluster);
     for (const host of wiped) mount(host);
@@ -206,11 +206,11 @@ describe("a simulated cluster that heals", () => {
   });
 
   it("stops replacing the same member, also after all have restarted", async () => {
-    const cluster = await started({ seed: 5, voters: 3, perHourMax: 1 });
+    const cluster = await startCluster({ seed: 5, voters: 3, perHourMax: 1 });
     const [host] = followers(cluster) as [HealingHost];
     mount(host);
     await cluster.healed();
-    for (const each of cluster.hosts) mount(each, each === host ? {} : each.volume);
+    for (const other of cluster.hosts) mount(other, other === host ? {} : other.volume);
     await cluster.pass(15_000);
 
     expect(host.verdict).toEqual({

@@ -13,26 +13,26 @@ export interface ObservedHistory {
 }
 
 /** Records states that are only visible in histories. Called after the histories have passed all checks. */
-export function markHistory(marks: Marks, history: ObservedHistory): void {
+export function markHistory(rareStates: Marks, history: ObservedHistory): void {
   const { operations, log, watches } = history;
   const changesAt = history.leadersSeenAt.slice(1);
   const written = new Set(log.flatMap((change) => ("value" in change ? [change.value] : [])));
   for (const operation of operations) {
     const { request, outcome, calledAt, returnedAt } = operation;
-    if (isOk(operation) && changesAt.some((at) => at > calledAt && at < returnedAt)) {
-      const what = mayChange(request)
+    if (isOk(operation) && changesAt.some((changedAt) => changedAt > calledAt && changedAt < returnedAt)) {
+      const rareState = mayChange(request)
         ? ("a write was acknowledged across a change of leader" as const)
         : ("a read was pending across a change of leader" as const);
-      marks.sometimes(what);
+      rareStates.sometimes(rareState);
     }
     if (outcome.kind === "unknown" && request.kind === "put" && written.has(request.value))
-      marks.sometimes("a write of unknown outcome took effect");
+      rareStates.sometimes("a write of unknown outcome took effect");
     if (outcome.kind === "refused" && outcome.code === "no-space")
-      marks.sometimes("a write was refused because of the quota");
+      rareStates.sometimes("a write was refused because of the quota");
     if (outcome.kind === "refused" && outcome.code === "quota-exceeded")
-      marks.sometimes("a write was refused by the quota of a prefix");
+      rareStates.sometimes("a write was refused by the quota of a prefix");
   }
   if (watches.some(({ compactRevision }) => compactRevision !== undefined))
-    marks.sometimes("compaction ended a watcher");
-  if (history.watchesResumed > 0) marks.sometimes("a watch stream was reopened");
+    rareStates.sometimes("compaction ended a watcher");
+  if (history.watchesResumed > 0) rareStates.sometimes("a watch stream was reopened");
 }

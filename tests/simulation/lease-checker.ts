@@ -37,7 +37,7 @@ interface PendingRequest {
 }
 
 /**
- * Checks the rules for leases over a change of leaders, in the messages, log entries and answers of one process.
+ * Checks the rules for leases over a change of leaders, in the messages, log entries and responses of one process.
  * Without this check, only a change of leaders just after a renewal, with a client that stops right then, would show a
  * mistake.
  */
@@ -54,28 +54,28 @@ export class LeaseChecker {
   ) {}
 
   /** Observes messages to the log thread. */
-  logWriter(lane: ActorRef<LogWriterMessage>): ActorRef<LogWriterMessage> {
+  logWriter(channel: ActorRef<LogWriterMessage>): ActorRef<LogWriterMessage> {
     return {
       tell: (message) => {
         if (message.kind === "write") {
           const own = message.write.entries.filter(({ term }) => term === this.#inherited?.term);
-          for (const command of leaseCommandsOf(own))
+          for (const command of decodeLeaseCommands(own))
             if (command.kind === "lease-expire") this.#expires(command.request);
         }
-        lane.tell(message);
+        channel.tell(message);
       },
     };
   }
 
   /** Observes messages to the apply thread. */
-  applier(lane: ActorRef<ApplierMessage>): ActorRef<ApplierMessage> {
+  applier(channel: ActorRef<ApplierMessage>): ActorRef<ApplierMessage> {
     return {
       tell: (message) => {
         if (message.kind === "apply")
-          for (const command of leaseCommandsOf(message.entries))
+          for (const command of decodeLeaseCommands(message.entries))
             if (command.kind === "lease-checkpoint")
-              for (const note of command.request.checkpoints) this.#checkpoints.add(textOf(note));
-        lane.tell(message);
+              for (const checkpoint of command.request.checkpoints) this.#checkpoints.add(formatCheckpoint(checkpoint));
+        channel.tell(message);
       },
     };
   }
@@ -103,8 +103,8 @@ export class LeaseChecker {
     this.#requests.delete(subject);
     const answer = decodeNodeAnswer(payload);
     if (answer.kind === "refused") return;
-    for (const [at, result] of answer.results.entries()) {
-      const { kind, id } = request.queries[at]!;
+    for (const [index, result] of answer.results.entries()) {
+      const { kind, id } = request.queries[index]!;
       if (kind === "keep-alive" && result.ok) this.#renewed(id, result.bytes, request.askedAt);
     }
   }
@@ -112,7 +112,7 @@ export class LeaseChecker {
   #changed(change: LeaseChange): void {
     const { kind, id } = change;
     if (kind !== "checkpointed") return void this.#remaining.delete(id);
-    if (!this.#checkpoints.has(textOf(change)))
+    if (!this.#checkpoints.has(formatCheckpoint(change)))
       this.#violated(
         `has ${change.remainingSeconds} s left for lease ${id}, but there is no such checkpoint`,
       );
@@ -127,17 +127,17 @@ export class LeaseChecker {
     const { at, leases } = this.#inherited!;
     const lease = leases.get(id);
     if (lease === undefined || lease.sequence !== sequence) return;
-    const restMs = (lease.remainingSeconds || lease.ttlSeconds) * 1000;
+    const remainingMs = (lease.remainingSeconds || lease.ttlSeconds) * 1000;
     const ranMs = this.dependencies.clock.now() - at;
-    if (ranMs < restMs + this.options.electionTimeoutMs - ROUNDING_MS)
-      this.#violated(`ends lease ${id} ${ranMs} ms after it became leader, but ${restMs} ms were left`);
+    if (ranMs < remainingMs + this.options.electionTimeoutMs - ROUNDING_MS)
+      this.#violated(`ends lease ${id} ${ranMs} ms after it became leader, but ${remainingMs} ms were left`);
   }
 
-  /** The next leader will use the checkpoint. */
-  #renewed(id: LeaseId, bytes: Uint8Array, askedAt: number): void {
+  /** Checks that the checkpoint of a renewed lease covers the confirmed TTL, because the next leader will use the checkpoint. */
+  #renewed(id: LeaseId, bytes: Uint8Array, receivedAt: number): void {
     const ttlSeconds = saturatingNumber(etcdserverpb.LeaseKeepAliveResponse.decode(bytes).TTL);
     const { seconds, at } = this.#remaining.get(id) ?? { seconds: 0, at: 0 };
-    const missingMs = askedAt + ttlSeconds * 1000 - (at + seconds * 1000);
+    const missingMs = receivedAt + ttlSeconds * 1000 - (at + seconds * 1000);
     if (ttlSeconds > 0 && seconds > 0 && missingMs > ROUNDING_MS)
       this.#violated(`confirms ${ttlSeconds} s for lease ${id}, but its checkpoint has ${seconds} s left`);
   }
@@ -148,17 +148,17 @@ export class LeaseChecker {
 }
 
 /** The lease commands that a leader itself has created. */
-function leaseCommandsOf(entries: readonly Entry[]): Command[] {
+function decodeLeaseCommands(entries: readonly Entry[]): Command[] {
   return entries
     .flatMap(({ type, data }) => (type === "command" ? decodeRawCommandBatch(data) : []))
     .filter(({ kind }) => kind === "lease-expire" || kind === "lease-checkpoint")
     .map(decodeCommand);
 }
 
-function textOf(note: {
+function formatCheckpoint(checkpoint: {
   readonly id: LeaseId;
   readonly sequence: number;
   readonly remainingSeconds: number;
 }): string {
-  return `${note.id} ${note.sequence} ${note.remainingSeconds}`;
+  return `${checkpoint.id} ${checkpoint.sequence} ${checkpoint.remainingSeconds}`;
 }

@@ -85,7 +85,7 @@ export class LeaseHolder {
       operation.returnedAt = time.now();
       operation.outcome = outcomeOf(request, outcome);
       if (outcome.kind === "failed" && outcome.failure.code === "lease-not-found") {
-        this.#checkMayBeGone(lease, "a key could not be attached to a lease that has time left");
+        this.#checkMayHaveExpired(lease, "a key could not be attached to a lease that has time left");
         return this.start();
       }
       this.#attach(lease, missing - 1);
@@ -94,15 +94,15 @@ export class LeaseHolder {
 
   #renewLater(lease: HeldLease, times: number): void {
     const { time } = this.dependencies;
-    if (times === 0 || this.#stopped) return this.#leave(lease);
+    if (times === 0 || this.#stopped) return this.#revokeOrAbandon(lease);
     time.setTimer(lease.ttlMs / 3, () => {
       const calledAt = time.now();
-      const request = etcdserverpb.LeaseKeepAliveRequest.encode({ ID: wireId(idOf(lease)) }).finish();
+      const request = etcdserverpb.LeaseKeepAliveRequest.encode({ ID: wireId(parseLeaseId(lease)) }).finish();
       this.dependencies.gateway.askLease({ kind: "keep-alive", bytes: request }, (outcome) => {
         if (outcome.kind === "ok") {
           const { TTL } = etcdserverpb.LeaseKeepAliveResponse.decode(outcome.bytes);
           if (saturatingNumber(TTL) === 0) {
-            this.#checkMayBeGone(lease, "an active lease was reported as gone");
+            this.#checkMayHaveExpired(lease, "an active lease was reported as gone");
             return this.start();
           }
           lease.acknowledged.push(calledAt);
@@ -112,15 +112,15 @@ export class LeaseHolder {
     });
   }
 
-  #leave(lease: HeldLease): void {
+  #revokeOrAbandon(lease: HeldLease): void {
     const { time, prng, gateway } = this.dependencies;
     if (randomChance(prng, 0.7)) return this.start();
     lease.revokedAt = time.now();
-    const request = etcdserverpb.LeaseRevokeRequest.encode({ ID: wireId(idOf(lease)) }).finish();
+    const request = etcdserverpb.LeaseRevokeRequest.encode({ ID: wireId(parseLeaseId(lease)) }).finish();
     gateway.write({ kind: "lease-revoke", bytes: request }, () => this.start());
   }
 
-  #checkMayBeGone(lease: HeldLease, what: string): void {
+  #checkMayHaveExpired(lease: HeldLease, what: string): void {
     const now = this.dependencies.time.now();
     const aliveUntil = Math.max(...lease.acknowledged) + lease.ttlMs;
     if (now < aliveUntil && lease.revokedAt > now)
@@ -128,6 +128,6 @@ export class LeaseHolder {
   }
 }
 
-function idOf({ id }: HeldLease): LeaseId {
+function parseLeaseId({ id }: HeldLease): LeaseId {
   return BigInt(`0x${id}`) as LeaseId;
 }

@@ -79,12 +79,12 @@ export class LeaseRegranter {
 
   #attach(lease: HeldLease): void {
     const name = `${this.number}.${this.leases.length}`;
-    const held = `lease/${name}`;
-    const freed = `freed/${name}`;
-    lease.keys.push(held);
-    this.#put({ kind: "put", key: held, value: name, lease: lease.id }, () =>
-      this.#put({ kind: "put", key: freed, value: name, lease: lease.id }, () =>
-        this.#put({ kind: "put", key: freed, value: `${name}+` }, () => this.#endLater(lease)),
+    const attachedKey = `lease/${name}`;
+    const detachedKey = `freed/${name}`;
+    lease.keys.push(attachedKey);
+    this.#put({ kind: "put", key: attachedKey, value: name, lease: lease.id }, () =>
+      this.#put({ kind: "put", key: detachedKey, value: name, lease: lease.id }, () =>
+        this.#put({ kind: "put", key: detachedKey, value: `${name}+` }, () => this.#endLater(lease)),
       ),
     );
   }

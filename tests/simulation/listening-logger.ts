@@ -1,11 +1,8 @@
 import type { LogFacts, Logger } from "@quorate/telemetry";
 
-/**
- * A logger that prints nothing and passes every record to `heard`. The simulation finds events in a service by its log
- * messages.
- */
-export function listeningLogger(heard: (message: string, facts: LogFacts) => void): Logger {
-  const record = (message: string, facts: LogFacts = {}): void => heard(message, facts);
+/** A logger that prints nothing and passes every record to `onRecord`. The simulation detects events in a service by its log messages. */
+export function listeningLogger(onRecord: (message: string, fields: LogFacts) => void): Logger {
+  const record = (message: string, fields: LogFacts = {}): void => onRecord(message, fields);
   const logger: Logger = {
     trace: () => undefined,
     debug: () => undefined,

@@ -1,23 +1,23 @@
-/** Most sets of this many seeds reach the state by chance. */
+/** The number of seeds that is usually enough to reach a rare state by chance. */
 export const SOME = 400;
-/** For states that need two rare events at once. */
-const MANY = 4000;
+/** The number of seeds for states that need two rare events at once. */
+const LARGE_SEED_COUNT = 4000;
 
 /**
  * Rare states that a large enough set of seeds must reach: a check proves little if its case never occurred. They are
  * detected from outside the cores, in the messages of simulated members and in the histories. The number is the size
  * of the set.
  */
-const SEEDS_BY_MARK = {
+const SEEDS_BY_RARE_STATE = {
   "a campaign ended at the pre-vote": SOME,
   "an election was lost": SOME,
   "a leader was deposed": SOME,
   "a leader was given up as gone": SOME,
   "a leader that was given up as gone continued to lead": SOME,
-  "a leader was deposed before its first commit": MANY,
+  "a leader was deposed before its first commit": LARGE_SEED_COUNT,
   "a disk stalled under a leader, and another member led before it synced": SOME,
   "a joint configuration was applied": SOME,
-  "a snapshot was installed in a joint configuration": MANY,
+  "a snapshot was installed in a joint configuration": LARGE_SEED_COUNT,
   "a change of the voters was cut while a member was held": SOME,
   "a change of the voters was cut while a member was in repair": SOME,
   "a change of the voters was cut while a member was damaged": SOME,
@@ -31,7 +31,7 @@ const SEEDS_BY_MARK = {
   "a log was compacted": SOME,
   "repair mode was entered": SOME,
   "repair mode was left": SOME,
-  "the expiry of a lease was dropped because it was granted again or had ended": MANY,
+  "the expiry of a lease was dropped because it was granted again or had ended": LARGE_SEED_COUNT,
   "a member started with the steps of an unfinished entry": SOME,
   "NOSPACE was raised": SOME,
   "NOSPACE was cleared": SOME,
@@ -48,7 +48,7 @@ const SEEDS_BY_MARK = {
 } as const;
 
 /** The same for the seeds with a witness. */
-const SEEDS_BY_WITNESS_MARK = {
+const SEEDS_BY_WITNESS_RARE_STATE = {
   "a half claimed the witness": 100,
   "a half was lost in a change": 100,
   "a half served alone in the end": 100,
@@ -56,14 +56,14 @@ const SEEDS_BY_WITNESS_MARK = {
   "both objects of a joint configuration were claimed": SOME,
 } as const;
 
-export type Mark = keyof typeof SEEDS_BY_MARK | keyof typeof SEEDS_BY_WITNESS_MARK;
+export type Mark = keyof typeof SEEDS_BY_RARE_STATE | keyof typeof SEEDS_BY_WITNESS_RARE_STATE;
 
-export const SOMETIMES = Object.keys(SEEDS_BY_MARK) as readonly Mark[];
-export const SOMETIMES_WITH_WITNESS = Object.keys(SEEDS_BY_WITNESS_MARK) as readonly Mark[];
+export const SOMETIMES = Object.keys(SEEDS_BY_RARE_STATE) as readonly Mark[];
+export const SOMETIMES_WITH_WITNESS = Object.keys(SEEDS_BY_WITNESS_RARE_STATE) as readonly Mark[];
 
 /** @returns The number of seeds of which at least one must reach the state. */
-export function seedsFor(mark: Mark): number {
-  return { ...SEEDS_BY_MARK, ...SEEDS_BY_WITNESS_MARK }[mark];
+export function seedsFor(state: Mark): number {
+  return { ...SEEDS_BY_RARE_STATE, ...SEEDS_BY_WITNESS_RARE_STATE }[state];
 }
 
 /** The rare states that one seed has reached. */
@@ -71,12 +71,12 @@ export class Marks {
   readonly #reached = new Set<Mark>();
 
   /** Records that the seed has reached this state. */
-  sometimes(mark: Mark): void {
-    this.#reached.add(mark);
+  sometimes(state: Mark): void {
+    this.#reached.add(state);
   }
 
-  /** Ordered as in {@link SOMETIMES}. */
+  /** The reached states, in the order of {@link RARE_STATES}. */
   get reached(): readonly Mark[] {
-    return [...SOMETIMES, ...SOMETIMES_WITH_WITNESS].filter((mark) => this.#reached.has(mark));
+    return [...SOMETIMES, ...SOMETIMES_WITH_WITNESS].filter((state) => this.#reached.has(state));
   }
 }

@@ -11,7 +11,7 @@ import type { ApplierMessage, ApplierReport } from "../../services/raft-node/src
 /** The time after which a missing chunk is requested again. */
 const CHUNK_ANSWER_MS = 2000;
 
-const BY_MESSAGE: ReadonlyMap<string, Mark> = new Map([
+const RARE_STATE_BY_LOG_MESSAGE: ReadonlyMap<string, Mark> = new Map([
   ["a snapshot could not be fetched", "a snapshot was given up by its receiver"],
   ["repaired: the log is as complete again as it was", "repair mode was left"],
 ]);
@@ -21,18 +21,18 @@ const BY_MESSAGE: ReadonlyMap<string, Mark> = new Map([
  * its threads.
  */
 export class MemberObserver {
-  readonly logger: Logger = listeningLogger((message, facts) => this.#heard(message, facts));
+  readonly logger: Logger = listeningLogger((message, fields) => this.#onLogRecord(message, fields));
   #role = "follower";
   #term = 0;
   #established = false;
   #stalledLeading = false;
   /** The leader and term for which the broker reported no responders. */
-  #gone: LogFacts | undefined;
+  #goneLeader: LogFacts | undefined;
   #isAlarmed = false;
   #isFull = false;
   /** The indexes of entries that change alarms and are being applied. */
-  #alarmsAt: readonly number[] = [];
-  #chunkAt: number | undefined;
+  #alarmIndexes: readonly number[] = [];
+  #lastChunkAt: number | undefined;
   /** The number of lease expiries that are being applied and had no effect so far. */
   #expiring = 0;
   #isFetching = false;
@@ -50,55 +50,55 @@ export class MemberObserver {
   }
 
   /** Observes messages to the log thread. */
-  logWriter(lane: ActorRef<LogWriterMessage>): ActorRef<LogWriterMessage> {
-    const { marks } = this.dependencies;
+  logWriter(channel: ActorRef<LogWriterMessage>): ActorRef<LogWriterMessage> {
+    const { marks: rareStates } = this.dependencies;
     return {
       tell: (message) => {
-        if (message.kind === "read") marks.sometimes("entries for a follower were read from disk");
-        if (message.kind === "compact") marks.sometimes("a log was compacted");
+        if (message.kind === "read") rareStates.sometimes("entries for a follower were read from disk");
+        if (message.kind === "compact") rareStates.sometimes("a log was compacted");
         if (message.kind === "write" && message.write.truncateFrom !== undefined)
-          marks.sometimes("uncommitted entries were replaced");
-        lane.tell(message);
+          rareStates.sometimes("uncommitted entries were replaced");
+        channel.tell(message);
       },
     };
   }
 
   /** Observes messages to the apply thread. */
-  applier(lane: ActorRef<ApplierMessage>): ActorRef<ApplierMessage> {
+  applier(channel: ActorRef<ApplierMessage>): ActorRef<ApplierMessage> {
     return {
       tell: (message) => {
         if (message.kind === "apply") for (const entry of message.entries) this.#applying(entry);
-        if (message.kind === "snapshot-stage") this.#chunkAt = this.dependencies.clock.now();
+        if (message.kind === "snapshot-stage") this.#lastChunkAt = this.dependencies.clock.now();
         if (message.kind === "snapshot-stage") this.#isFetching = true;
         if (message.kind === "snapshot-discard" || message.kind === "snapshot-install")
           this.#isFetching = false;
-        if (message.kind === "snapshot-write") this.#chunk();
-        lane.tell(message);
+        if (message.kind === "snapshot-write") this.#onChunk();
+        channel.tell(message);
       },
     };
   }
 
   reported(report: ApplierReport): void {
-    const { marks } = this.dependencies;
+    const { marks: rareStates } = this.dependencies;
     if (report.kind !== "applied" && report.kind !== "snapshot-installed") return;
     const isAlarmed = report.condition.alarms.length > 0;
     if (isAlarmed !== this.#isAlarmed)
-      marks.sometimes(isAlarmed ? "NOSPACE was raised" : "NOSPACE was cleared");
-    const left = this.#alarmsAt.filter((index) => index > report.position.index);
-    const isUnchanged = report.kind === "applied" && left.length === this.#alarmsAt.length;
+      rareStates.sometimes(isAlarmed ? "NOSPACE was raised" : "NOSPACE was cleared");
+    const pendingAlarms = this.#alarmIndexes.filter((index) => index > report.position.index);
+    const isUnchanged = report.kind === "applied" && pendingAlarms.length === this.#alarmIndexes.length;
     this.#isFull = isAlarmed && this.#isAlarmed && isUnchanged;
     this.#isAlarmed = isAlarmed;
-    this.#alarmsAt = left;
+    this.#alarmIndexes = pendingAlarms;
     const isJoint = (report.membership?.configuration.outgoing.length ?? 0) > 0;
-    if (isJoint) marks.sometimes("a joint configuration was applied");
+    if (isJoint) rareStates.sometimes("a joint configuration was applied");
     if (report.kind === "snapshot-installed") {
-      marks.sometimes("a snapshot was installed");
-      if (isJoint) marks.sometimes("a snapshot was installed in a joint configuration");
+      rareStates.sometimes("a snapshot was installed");
+      if (isJoint) rareStates.sometimes("a snapshot was installed in a joint configuration");
       return;
     }
     const ended = report.leases.filter(({ kind }) => kind === "ended").length;
     if (this.#expiring > ended)
-      marks.sometimes("the expiry of a lease was dropped because it was granted again or had ended");
+      rareStates.sometimes("the expiry of a lease was dropped because it was granted again or had ended");
     this.#expiring = 0;
   }
 
@@ -109,48 +109,48 @@ export class MemberObserver {
     const usesMargin = commands.some(({ bytes }) => hasMarginMark(bytes));
     for (const { kind } of commands) {
       if (kind === "lease-expire") this.#expiring += 1;
-      if (kind === "alarm" && !usesMargin) this.#alarmsAt = [...this.#alarmsAt, index];
+      if (kind === "alarm" && !usesMargin) this.#alarmIndexes = [...this.#alarmIndexes, index];
     }
   }
 
-  #chunk(): void {
-    const { clock, marks } = this.dependencies;
+  #onChunk(): void {
+    const { clock, marks: rareStates } = this.dependencies;
     const now = clock.now();
-    if (this.#chunkAt !== undefined && now - this.#chunkAt >= CHUNK_ANSWER_MS)
-      marks.sometimes("a snapshot continued after a chunk was lost");
-    this.#chunkAt = now;
+    if (this.#lastChunkAt !== undefined && now - this.#lastChunkAt >= CHUNK_ANSWER_MS)
+      rareStates.sometimes("a snapshot continued after a chunk was lost");
+    this.#lastChunkAt = now;
   }
 
-  #heard(message: string, facts: LogFacts): void {
-    const { marks } = this.dependencies;
-    const mark = BY_MESSAGE.get(message);
-    if (mark !== undefined) marks.sometimes(mark);
-    if (message === "leadership") this.#leadership(facts);
+  #onLogRecord(message: string, fields: LogFacts): void {
+    const { marks: rareStates } = this.dependencies;
+    const rareState = RARE_STATE_BY_LOG_MESSAGE.get(message);
+    if (rareState !== undefined) rareStates.sometimes(rareState);
+    if (message === "leadership") this.#onLeadership(fields);
     if (message === "the leader is gone: the broker knows of nobody who receives for it") {
-      marks.sometimes("a leader was given up as gone");
-      this.#gone = facts;
+      rareStates.sometimes("a leader was given up as gone");
+      this.#goneLeader = fields;
     }
-    if (message.includes("repair mode")) marks.sometimes("repair mode was entered");
-    if (message === "the disk has not synced for an election timeout" && facts["leading"] === true)
+    if (message.includes("repair mode")) rareStates.sometimes("repair mode was entered");
+    if (message === "the disk has not synced for an election timeout" && fields["leading"] === true)
       this.#stalledLeading = true;
-    if (facts["why"] === "its sender does not hold it any more")
-      marks.sometimes("a snapshot's sender did not hold it any more");
+    if (fields["why"] === "its sender does not hold it any more")
+      rareStates.sometimes("a snapshot's sender did not hold it any more");
   }
 
-  #leadership({ role, term, leader, established }: LogFacts): void {
-    const { marks } = this.dependencies;
-    if (this.#gone?.["term"] === term && this.#gone?.["leader"] === leader)
-      marks.sometimes("a leader that was given up as gone continued to lead");
+  #onLeadership({ role, term, leader, established }: LogFacts): void {
+    const { marks: rareStates } = this.dependencies;
+    if (this.#goneLeader?.["term"] === term && this.#goneLeader?.["leader"] === leader)
+      rareStates.sometimes("a leader that was given up as gone continued to lead");
     const before = this.#role;
     const termBefore = this.#term;
     if (role === "follower" && before === "pre-candidate" && term === termBefore)
-      marks.sometimes("a campaign ended at the pre-vote");
-    if (role === "follower" && before === "candidate") marks.sometimes("an election was lost");
+      rareStates.sometimes("a campaign ended at the pre-vote");
+    if (role === "follower" && before === "candidate") rareStates.sometimes("an election was lost");
     if (role !== "leader" && before === "leader") {
-      marks.sometimes("a leader was deposed");
-      if (!this.#established) marks.sometimes("a leader was deposed before its first commit");
+      rareStates.sometimes("a leader was deposed");
+      if (!this.#established) rareStates.sometimes("a leader was deposed before its first commit");
       if (this.#stalledLeading)
-        marks.sometimes("a disk stalled under a leader, and another member led before it synced");
+        rareStates.sometimes("a disk stalled under a leader, and another member led before it synced");
     }
     if (role !== "leader") this.#stalledLeading = false;
     this.#role = String(role);

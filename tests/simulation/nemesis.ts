@@ -7,7 +7,7 @@ import * as witnesses from "./faults/witness-faults";
 import { DONE, type Begin, type End, type World } from "./faults/world";
 import type { FaultKind, Schedule, ScheduleItem } from "./schedule";
 
-const BEGIN: { readonly [K in FaultKind]: Begin<K> } = {
+const INJECTORS: { readonly [K in FaultKind]: Begin<K> } = {
   crash: nodes.crash,
   "crash-all": nodes.crashAll,
   "crash-at": nodes.crashAt,
@@ -43,9 +43,15 @@ const BEGIN: { readonly [K in FaultKind]: Begin<K> } = {
   "set-witness": ({ operator, reliesOnWitness }, { address }) =>
     !(reliesOnWitness && address === "") && operator?.setWitness(address) === true ? DONE : undefined,
   roll: nodes.roll,
-  join: ({ join }, { caller }) => (join(caller), DONE),
+  join: ({ join }, { caller }) => {
+    join(caller);
+    return DONE;
+  },
   order: ({ operator }, { action, pick }) => (operator?.act(action, pick) === true ? DONE : undefined),
-  compact: ({ compact }, { behind }) => (compact(behind), DONE),
+  compact: ({ compact }, { behind }) => {
+    compact(behind);
+    return DONE;
+  },
 };
 
 /** How often each kind of fault really occurred. */
@@ -54,7 +60,7 @@ export type FaultCounts = Partial<Record<FaultKind, number>>;
 /** Applies the faults of a schedule to the cluster. The name comes from Jepsen. */
 export class Nemesis {
   readonly counts: FaultCounts = {};
-  readonly #open = new Set<End>();
+  readonly #activeFaults = new Set<End>();
   #stopped = false;
 
   constructor(
@@ -72,7 +78,7 @@ export class Nemesis {
   /** Ends all faults. Members that no fault would start again stay down. */
   stop(): void {
     this.#stopped = true;
-    for (const end of this.#open) end();
+    for (const end of this.#activeFaults) end();
     const { network, members } = this.world;
     network.heal();
     network.faults.setEverywhere({ delayMs: { min: 0, max: 1 } });
@@ -82,13 +88,13 @@ export class Nemesis {
   #begin(item: ScheduleItem): void {
     if (this.#stopped) return;
     const { kind } = item;
-    const end = (BEGIN[kind] as Begin<FaultKind>)(this.world, item);
+    const end = (INJECTORS[kind] as Begin<FaultKind>)(this.world, item);
     if (end === undefined) return;
     this.counts[kind] = (this.counts[kind] ?? 0) + 1;
     if (item.forMs === 0) return end();
-    this.#open.add(end);
+    this.#activeFaults.add(end);
     this.world.time.setTimer(item.forMs, () => {
-      if (this.#open.delete(end) && !this.#stopped) end();
+      if (this.#activeFaults.delete(end) && !this.#stopped) end();
     });
   }
 }

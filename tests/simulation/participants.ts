@@ -84,7 +84,7 @@ export class Participants {
         ),
     );
     this.listClients = (options.hasListClients ? [200, 201, 202] : []).map(
-      (number, at) =>
+      (number, index) =>
         new SimulatedClient(
           {
             number,
@@ -93,14 +93,14 @@ export class Participants {
             mix: "list-append",
             usesMargin: options.listsUseMargin,
           },
-          { time, prng: this.#stream(`client ${number}`), gateway: this.#gatewayOf(at) },
+          { time, prng: this.#stream(`client ${number}`), gateway: this.#gatewayOf(index) },
         ),
     );
-    this.holders = [100, 101, 102, 103].map((number, at) => {
+    this.holders = [100, 101, 102, 103].map((number, index) => {
       const Holder = number === 103 ? LeaseRegranter : LeaseHolder;
       return new Holder(
         { number, clockRateMax: CLOCK_RATE_MAX },
-        { time, prng: this.#stream(`holder ${number}`), gateway: this.#gatewayOf(at) },
+        { time, prng: this.#stream(`holder ${number}`), gateway: this.#gatewayOf(index) },
       );
     });
     const fanouts = this.#makeFanouts();
@@ -165,18 +165,18 @@ export class Participants {
     this.#foreignClusters += 1;
     const ids = founders.incoming.slice(0, (founders.incoming.length >> 1) + 1);
     const ignored = () => undefined;
-    const nothing = { applied: ignored, voted: () => false, committed: ignored, spaceAlarm: ignored };
+    const noListeners = { applied: ignored, voted: () => false, committed: ignored, spaceAlarm: ignored };
     return foreignClusterOf(
-      ids.map((memberId, at) =>
+      ids.map((memberId, index) =>
         this.#member(
           {
-            name: `stranger${pick}-${at}`,
+            name: `stranger${pick}-${index}`,
             memberId,
             clusterId,
             configuration: founders,
             raftOnly: true,
           },
-          nothing,
+          noListeners,
         ),
       ),
     );
@@ -189,15 +189,15 @@ export class Participants {
   #makeMembers(): SimulatedMember[] {
     const { memberIds, founders, hasWitness } = this.options;
     const nobody = { incoming: [], outgoing: [], learners: [] };
-    return memberIds.map((memberId, at) =>
+    return memberIds.map((memberId, index) =>
       this.#member(
         {
-          name: `n${at + 1}`,
+          name: `n${index + 1}`,
           memberId,
           clusterId: CLUSTER_ID,
           configuration: founders.incoming.includes(memberId) ? founders : nobody,
           ...(hasWitness && {
-            witness: { address: STORES[0], access: this.dependencies.stores.accessOf(`n${at + 1}`) },
+            witness: { address: STORES[0], access: this.dependencies.stores.accessOf(`n${index + 1}`) },
           }),
         },
         this.dependencies,
@@ -220,7 +220,7 @@ export class Participants {
       readonly quorums?: QuorumChecker | undefined;
     },
   ): SimulatedMember {
-    const { time, network, marks } = this.dependencies;
+    const { time, network, marks: rareStates } = this.dependencies;
     return new SimulatedMember(
       { ...this.options.memberOptions(), ...options },
       {
@@ -228,7 +228,7 @@ export class Participants {
         prng: this.#stream(`member ${options.name}`),
         network,
         subjects: this.#subjects,
-        marks,
+        marks: rareStates,
         applied,
         voted,
         committed,
@@ -253,28 +253,28 @@ export class Participants {
     );
   }
 
-  #gatewayOf(at: number): SimulatedGateway {
-    return this.gateways[at % 2 === 0 ? 0 : 1];
+  #gatewayOf(index: number): SimulatedGateway {
+    return this.gateways[index % 2 === 0 ? 0 : 1];
   }
 
   #makeFanouts(): SimulatedFanout[] {
-    const { time, network, marks } = this.dependencies;
-    return this.options.fanouts.map((options, at) => {
-      const name = `f${at + 1}`;
+    const { time, network, marks: rareStates } = this.dependencies;
+    return this.options.fanouts.map((options, index) => {
+      const name = `f${index + 1}`;
       const prng = this.#stream(name);
       // Half of the seeds have only separate fan-outs.
-      const home = this.seed % 2 === 0 ? this.founders[at] : undefined;
+      const home = this.seed % 2 === 0 ? this.founders[index] : undefined;
       return new SimulatedFanout(
         { name, ...options },
-        { time, network, marks, subjects: this.#subjects, prng, home },
+        { time, network, marks: rareStates, subjects: this.#subjects, prng, home },
       );
     });
   }
 
   #makeWatchGateways(): SimulatedWatchGateway[] {
     const { time, network } = this.dependencies;
-    return this.options.watchGateways.map((options, at) => {
-      const name = `w${at + 1}`;
+    return this.options.watchGateways.map((options, index) => {
+      const name = `w${index + 1}`;
       return new SimulatedWatchGateway(
         { name, ...options },
         { time, network, subjects: this.#subjects, prng: this.#stream(name) },

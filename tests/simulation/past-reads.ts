@@ -27,13 +27,13 @@ const EVERYTHING: Omit<RangeRequest, "revision"> = {
  */
 export function expectPast(store: StateMachine, log: readonly Change[], revisions: readonly number[]): void {
   const { compactRevision } = store.position;
-  for (const revision of revisions.filter((one) => one > 0)) {
+  for (const revision of revisions.filter((candidate) => candidate > 0)) {
     const outcome = store.read({ kind: "range", request: { ...EVERYTHING, revision: revision as Revision } });
     const read = outcome.ok
       ? outcome.kind === "range" &&
-        textOf(outcome.response.kvs.map(({ key, value }) => [binaryString(key), binaryString(value)]))
+        formatContents(outcome.response.kvs.map(({ key, value }) => [binaryString(key), binaryString(value)]))
       : outcome.error.code;
-    const expected = revision < compactRevision ? "compacted" : textOf([...contentsAt(log, revision)]);
+    const expected = revision < compactRevision ? "compacted" : formatContents([...contentsAt(log, revision)]);
     if (read !== expected)
       throw new HistoryViolation(`revision ${revision} is read as ${String(read)}, but was ${expected}`);
   }
@@ -41,14 +41,14 @@ export function expectPast(store: StateMachine, log: readonly Change[], revision
 
 function contentsAt(log: readonly Change[], revision: number): Map<string, string> {
   const contents = new Map<string, string>();
-  for (const { revision: at, key, value } of log) {
-    if (at > revision) break;
+  for (const { revision: changeRevision, key, value } of log) {
+    if (changeRevision > revision) break;
     if (value === undefined) contents.delete(key);
     else contents.set(key, value);
   }
   return contents;
 }
 
-function textOf(contents: readonly (readonly [key: string, value: string])[]): string {
+function formatContents(contents: readonly (readonly [key: string, value: string])[]): string {
   return JSON.stringify([...contents].sort(([a], [b]) => (a < b ? -1 : 1)));
 }

@@ -2,7 +2,7 @@ import type { Clock, Scheduler, Timer } from "@quorate/base";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import type { ProcessClock } from "./process-clock";
 
-interface Held {
+interface DeferredTimer {
   readonly task: () => void;
   cancelled: boolean;
 }
@@ -15,8 +15,8 @@ interface Held {
 export class PausableProcess implements Clock, Scheduler {
   #paused = false;
   #killed = false;
-  #turns = 0;
-  #timers: Held[] = [];
+  #runDepth = 0;
+  #timers: DeferredTimer[] = [];
   #deliveries: (() => void)[] = [];
 
   constructor(
@@ -65,15 +65,15 @@ export class PausableProcess implements Clock, Scheduler {
   }
 
   setTimer(delayMs: number, task: () => void): Timer {
-    const held: Held = { task, cancelled: false };
+    const deferred: DeferredTimer = { task, cancelled: false };
     const timer = this.time.setTimer(delayMs, () => {
       if (this.#killed) return;
-      if (this.#paused) this.#timers.push(held);
+      if (this.#paused) this.#timers.push(deferred);
       else this.#run(task);
     });
     return {
       cancel: () => {
-        held.cancelled = true;
+        deferred.cancelled = true;
         timer.cancel();
       },
     };
@@ -95,14 +95,14 @@ export class PausableProcess implements Clock, Scheduler {
         transport.subscribe(subject, this.#received(handler), options),
       openInbox: (handler) => transport.openInbox(this.#received(handler)),
       request: (subject, payload, options, callback) => {
-        // Members ask on this subject inside a promise, which would turn the crash into a rejection.
+        // Members send requests on this subject inside a promise, which would turn the crash into a rejection.
         if (subject.includes("founding")) this.#run(() => this.ends.sending(subject, payload));
         else this.#sending(subject, payload);
         transport.request(subject, payload, options, (result) => {
           if (!this.#paused) return this.#run(() => callback(result));
-          const kept =
+          const copied =
             result.kind === "answer" ? { ...result, payload: Uint8Array.from(result.payload) } : result;
-          this.#deliver(() => callback(kept));
+          this.#deliver(() => callback(copied));
         });
       },
       serve: (definition) => transport.serve(definition),
@@ -113,7 +113,7 @@ export class PausableProcess implements Clock, Scheduler {
 
   /** The callback of a promise runs outside of `#run`, so nothing else would catch a crash. A crashed connection drops the message. */
   #sending(subject: string, payload: Uint8Array): void {
-    if (this.#turns > 0) this.ends.sending(subject, payload);
+    if (this.#runDepth > 0) this.ends.sending(subject, payload);
     else this.#run(() => this.ends.sending(subject, payload));
   }
 
@@ -125,8 +125,8 @@ export class PausableProcess implements Clock, Scheduler {
     };
     return (message) => {
       if (!this.#paused) return this.#run(() => handle(message));
-      const kept = { ...message, payload: Uint8Array.from(message.payload) }; // the payload is only lent
-      this.#deliver(() => handle(kept));
+      const copied = { ...message, payload: Uint8Array.from(message.payload) }; // the payload is valid only during the call
+      this.#deliver(() => handle(copied));
     };
   }
 
@@ -137,13 +137,13 @@ export class PausableProcess implements Clock, Scheduler {
 
   #run(task: () => void): void {
     if (this.#killed) return;
-    this.#turns += 1;
+    this.#runDepth += 1;
     try {
       task();
     } catch (error) {
       if (!this.ends.isEnd(error)) throw error;
     } finally {
-      this.#turns -= 1;
+      this.#runDepth -= 1;
     }
   }
 }

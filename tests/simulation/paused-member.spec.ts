@@ -12,7 +12,7 @@ import { SmallCluster } from "./small-cluster";
 const KEY = utf8("key");
 /** The cluster's first put has revision 2, and its value is "1". */
 const MISSED = { count: 12, last: 14 };
-const ALL_VALUES = Array.from({ length: 1 + MISSED.count }, (_, at) => `${at + 1}`);
+const ALL_VALUES = Array.from({ length: 1 + MISSED.count }, (_, index) => `${index + 1}`);
 
 /** A raft-node with a fan-out and a gateway, which are paused together as in `quorate member`. */
 class WatchedMember {
@@ -32,14 +32,14 @@ class WatchedMember {
 
   /** @returns The values that the watcher gets from now on, and its end. */
   watch(startRevision: number): readonly string[] {
-    const heard: string[] = [];
+    const received: string[] = [];
     const write = (bytes: Uint8Array): boolean => {
       const { events, canceled, compactRevision } = etcdserverpb.WatchResponse.decode(bytes);
-      for (const { kv } of events) heard.push(textOf(kv!.value!));
-      if (canceled) heard.push(`compacted at ${saturatingNumber(compactRevision)}`);
+      for (const { kv } of events) received.push(textOf(kv!.value!));
+      if (canceled) received.push(`compacted at ${saturatingNumber(compactRevision)}`);
       return true;
     };
-    const fail = (): void => void heard.push("failed");
+    const fail = (): void => void received.push("failed");
     this.#gateway.open({ write, writeShared: (shared) => shared.sendWhole(write), fail }, fail)!.receive({
       kind: "create",
       range: { key: KEY, rangeEnd: undefined },
@@ -47,7 +47,7 @@ class WatchedMember {
       watchId: 0n,
       ...{ prevKv: false, noPut: false, noDelete: false, progressNotify: false, fragment: false },
     });
-    return heard;
+    return received;
   }
 
   /** The others write and compact at the end of the pause. The messages to this raft-node are lost meanwhile. */
@@ -76,8 +76,8 @@ class WatchedMember {
 
   #pausable(): ConstructorParameters<typeof SimulatedWatchGateway>[1] {
     const { cluster } = this;
-    const ends = { receiving: () => undefined, sending: () => undefined, isEnd: () => false };
-    const time = new PausableProcess(new ProcessClock(cluster.time), ends);
+    const hooks = { receiving: () => undefined, sending: () => undefined, isEnd: () => false };
+    const time = new PausableProcess(new ProcessClock(cluster.time), hooks);
     this.#services.push(time);
     const network = {
       connect: (name: string): Transport => time.over(cluster.network.connect(name)),
@@ -94,10 +94,10 @@ async function watchAtFollower(
   await cluster.pass(4000);
   const member = new WatchedMember(cluster, cluster.followers[0]!);
   await cluster.pass(1000);
-  const heard = member.watch(2);
+  const received = member.watch(2);
   await cluster.write(1, KEY);
-  expect(heard).toEqual(["1"]);
-  return { member, heard };
+  expect(received).toEqual(["1"]);
+  return { member, heard: received };
 }
 
 describe("a watch at a follower that is paused while the others compact", () => {

@@ -9,9 +9,9 @@ export function peersOnly(transport: Transport): Transport {
     },
     onStatus: (listener) => transport.onStatus(listener),
     isDirect: (subject) => transport.isDirect(subject),
-    publish: (subject, ...rest) => (isForPeers(subject) ? transport.publish(subject, ...rest) : true),
-    subscribe: (subject, ...rest) =>
-      isForPeers(subject) ? transport.subscribe(subject, ...rest) : { unsubscribe: () => undefined },
+    publish: (subject, ...args) => (isForPeers(subject) ? transport.publish(subject, ...args) : true),
+    subscribe: (subject, ...args) =>
+      isForPeers(subject) ? transport.subscribe(subject, ...args) : { unsubscribe: () => undefined },
     openInbox: (handler) => transport.openInbox(handler),
     request: (_subject, _payload, _options, callback) => callback({ kind: "not-sent" }),
     serve: (definition) => transport.serve(definition),

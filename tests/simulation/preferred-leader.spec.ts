@@ -8,14 +8,14 @@ const KEY = utf8("k");
 const SEEDS = [1, 2, 3, 4];
 
 function clusterWith(seed: number, ...priorities: number[]): SmallCluster {
-  const each = priorities.map((leaderPriority) => ({ placement: { leaderPriority } }));
-  return new SmallCluster(seed, {}, each);
+  const perMember = priorities.map((leaderPriority) => ({ placement: { leaderPriority } }));
+  return new SmallCluster(seed, {}, perMember);
 }
 
 function moveLeader(cluster: SmallCluster, to: MemberId): void {
-  const order = encodeMembershipOrder({ order: { kind: "move-leader", to }, skipHealthCheck: false });
+  const request = encodeMembershipOrder({ order: { kind: "move-leader", to }, skipHealthCheck: false });
   const subject = cluster.subjects.node(cluster.leader.id, "membership");
-  cluster.network.connect(`mover-${hexId(to)}`).request(subject, order, { timeoutMs: 3000 }, () => undefined);
+  cluster.network.connect(`mover-${hexId(to)}`).request(subject, request, { timeoutMs: 3000 }, () => undefined);
 }
 
 describe.each(SEEDS)("members with leader priorities (seed %i)", (seed) => {

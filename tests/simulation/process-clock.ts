@@ -5,8 +5,8 @@ const ROUNDING_MS = 1e-6;
 /** The shortest timer. A loop that waits for a time must make progress, even if rounding delays that time. */
 const TIMER_MS_MIN = 0.001;
 
-interface Due {
-  /** In the time of this clock. */
+interface PendingTimer {
+  /** When the timer is due, in the time of this clock. */
   readonly at: number;
   readonly task: () => void;
   timer: Timer | undefined;
@@ -18,32 +18,32 @@ export class ProcessClock {
   #rate = 1;
   #stalled = false;
   /** The values of both clocks at the last change. */
-  #trueAt = 0;
-  #ownAt = 0;
-  #waiting: Due[] = [];
+  #trueTimeAtChange = 0;
+  #ownTimeAtChange = 0;
+  #waiting: PendingTimer[] = [];
 
   constructor(private readonly time: VirtualTime) {}
 
   now(): number {
-    if (this.#stalled) return this.#ownAt;
-    return this.#ownAt + (this.time.now() - this.#trueAt) * this.#rate;
+    if (this.#stalled) return this.#ownTimeAtChange;
+    return this.#ownTimeAtChange + (this.time.now() - this.#trueTimeAtChange) * this.#rate;
   }
 
   /** @param rate For example 1.2 for a clock that is 20% too fast. */
   setRate(rate: number): void {
-    this.#fix();
+    this.#rebase();
     this.#rate = rate;
   }
 
   /** Stops the clock. Timers wait, but messages are still handled. */
   stall(): void {
-    this.#fix();
+    this.#rebase();
     this.#stalled = true;
   }
 
   unstall(): void {
     if (!this.#stalled) return;
-    this.#fix();
+    this.#rebase();
     this.#stalled = false;
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -51,7 +51,7 @@ export class ProcessClock {
   }
 
   setTimer(delayMs: number, task: () => void): Timer {
-    const due: Due = { at: this.now() + Math.max(0, delayMs), task, timer: undefined, cancelled: false };
+    const due: PendingTimer = { at: this.now() + Math.max(0, delayMs), task, timer: undefined, cancelled: false };
     // A task without delay isn't a timer, and runs even if the clock is stopped.
     if (delayMs <= 0) due.timer = this.time.setTimer(0, task);
     else this.#wait(due);
@@ -63,7 +63,7 @@ export class ProcessClock {
     };
   }
 
-  #wait(due: Due): void {
+  #wait(due: PendingTimer): void {
     if (due.cancelled) return;
     const delayMs = Math.max(TIMER_MS_MIN, (due.at - this.now()) / this.#rate);
     due.timer = this.time.setTimer(delayMs, () => {
@@ -73,8 +73,8 @@ export class ProcessClock {
     });
   }
 
-  #fix(): void {
-    this.#ownAt = this.now();
-    this.#trueAt = this.time.now();
+  #rebase(): void {
+    this.#ownTimeAtChange = this.now();
+    this.#trueTimeAtChange = this.time.now();
   }
 }

@@ -33,7 +33,11 @@ export class ProposalChecker {
     this.#byReply.set(reply, proposal);
   }
 
-  /** The process publishes this message. @throws {HistoryViolation} */
+  /**
+   * Checks a message that the process publishes.
+   *
+   * @throws {HistoryViolation}
+   */
   publishes(subject: string, payload: Uint8Array): void {
     const index = this.#byReply.get(subject)?.index;
     if (index === undefined) return;
@@ -44,11 +48,11 @@ export class ProposalChecker {
   }
 
   /** Observes messages to the log thread. */
-  logWriter(lane: ActorRef<LogWriterMessage>): ActorRef<LogWriterMessage> {
+  logWriter(channel: ActorRef<LogWriterMessage>): ActorRef<LogWriterMessage> {
     return {
       tell: (message) => {
         if (message.kind === "write") this.#writes(message.write.entries);
-        lane.tell(message);
+        channel.tell(message);
       },
     };
   }
@@ -62,11 +66,11 @@ export class ProposalChecker {
       if (type !== "command" || term !== status.term) continue;
       const proposals = this.#byBatch.get(binaryString(data));
       if (proposals === undefined) continue; // a command of the leader itself
-      const taken = proposals.find((proposal) => proposal.expectedTerm === term);
-      if (taken === undefined && isCompaction(data)) continue; // also a command of the leader itself
-      if (taken === undefined)
+      const accepted = proposals.find((proposal) => proposal.expectedTerm === term);
+      if (accepted === undefined && isCompaction(data)) continue; // also a command of the leader itself
+      if (accepted === undefined)
         this.#violated(`accepts in term ${term} a proposal for term ${proposals[0]!.expectedTerm}`);
-      taken.index ??= index;
+      accepted.index ??= index;
     }
   }
 

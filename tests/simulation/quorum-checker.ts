@@ -10,7 +10,7 @@ import { AcknowledgedMatches } from "./acknowledged-matches";
  * The longest time that a member may lead without hearing from a quorum, in milliseconds of its own clock: one
  * election timeout, and another one because new members count as heard at first.
  */
-const SILENCE_MS_MAX = 2500;
+const WITHOUT_QUORUM_MS_MAX = 2500;
 
 /** A request that a leader must not answer without a quorum. */
 interface PendingRequest {
@@ -40,8 +40,8 @@ type Leader = Pick<CheckedMember, "id" | "name" | "node" | "state" | "holds">;
  */
 export class QuorumChecker {
   /** For each subject: when a member last sent a message to another one, and when that one last received it. */
-  readonly #spokenAt = new Map<string, number>();
-  readonly #heardAt = new Map<string, number>();
+  readonly #sentAt = new Map<string, number>();
+  readonly #receivedAt = new Map<string, number>();
   /** By member and reply subject. */
   readonly #requests = new Map<string, PendingRequest>();
   readonly #leaderships = new Map<MemberId, Leadership>();
@@ -62,11 +62,11 @@ export class QuorumChecker {
     this.#matches = new AcknowledgedMatches(dependencies.now);
   }
 
-  /** `member` receives this message. Requests to other members than the leader don't matter. */
+  /** Records a message that `member` receives. Requests to other members than the leader don't matter. */
   receives(member: Leader, { subject, reply, payload }: InboundMessage): void {
     const { id, node, state } = member;
     if (subject.includes(".raft.")) {
-      this.#heardAt.set(subject, this.dependencies.now());
+      this.#receivedAt.set(subject, this.dependencies.now());
       return this.#matches.receives(payload, state!.stateMachine.membership.removed, () =>
         this.#settle(member),
       );
@@ -75,7 +75,7 @@ export class QuorumChecker {
     if (kind === undefined || reply === undefined) return;
     const { leader, term } = node!.status();
     if (leader !== id) return;
-    // A part belongs to a response that has had its quorum.
+    // A request for a further part continues a response that a quorum has confirmed already.
     const read = kind === "read" ? decodeReadRequest(payload) : undefined;
     if (read !== undefined && (read.serializable || read.part !== undefined)) return;
     const key = `${id} ${reply}`;
@@ -85,30 +85,35 @@ export class QuorumChecker {
     this.#requests.set(key, { kind, term, askedAt: now(), isQuorum: commits.isQuorum });
   }
 
-  /** `member` publishes this message. @throws {HistoryViolation} */
+  /**
+   * Checks a message that `member` publishes.
+   *
+   * @throws {HistoryViolation}
+   */
   publishes({ id, name, node }: Leader, subject: string, payload: Uint8Array): void {
     if (subject.includes(".raft.")) {
-      this.#spokenAt.set(subject, this.dependencies.now());
+      this.#sentAt.set(subject, this.dependencies.now());
       return this.#matches.publishes(name, payload);
     }
     const key = `${id} ${subject}`;
     const request = this.#requests.get(key);
     if (request === undefined) return;
     this.#requests.delete(key);
-    const { kind, term, askedAt } = request;
-    const hasSpoken = this.#since(this.#spokenAt, id, askedAt);
-    if (node!.status().term !== term || request.isQuorum(hasSpoken)) return;
-    if (this.dependencies.commits.isQuorum(hasSpoken)) return;
+    const { kind, term, askedAt: receivedAt } = request;
+    const hasSentSince = this.#contactedSince(this.#sentAt, id, receivedAt);
+    if (node!.status().term !== term || request.isQuorum(hasSentSince)) return;
+    if (this.dependencies.commits.isQuorum(hasSentSince)) return;
     const answer = decodeNodeAnswer(payload);
     if (answer.kind === "results")
       throw new HistoryViolation(
-        `${name} answers a ${kind} of ${askedAt} as the leader of term ${term}, but has not heard from a quorum since`,
+        `${name} answers a ${kind} of ${receivedAt} as the leader of term ${term}, but has not heard from a quorum since`,
       );
   }
 
   /**
-   * `member` commits everything up to `entry`. As the leader of that term, it needs acknowledgements. @throws
-   * {HistoryViolation}
+   * Checks that `member` may commit everything up to `entry`. As the leader of that term, it needs the acknowledgements of a quorum.
+   *
+   * @throws {HistoryViolation}
    */
   committed(member: Leader, entry: EntryId): void {
     const { id, name, node } = member;
@@ -119,17 +124,21 @@ export class QuorumChecker {
       throw new HistoryViolation(`${name} commits entry ${index} without the acknowledgements of a quorum`);
   }
 
-  /** `member` leads `term`. Called repeatedly. @throws {HistoryViolation} */
+  /**
+   * Checks that a member which leads `term` has recently heard from a quorum. Called repeatedly.
+   *
+   * @throws {HistoryViolation}
+   */
   leads({ id, name, clock, isPaused }: CheckedMember, term: number): void {
     const now = this.dependencies.now();
     const seenAt = clock.now();
     const leadership = this.#leaderships.get(id);
-    const hasSpoken = this.#since(this.#heardAt, id, leadership?.heardAt ?? now);
-    if (leadership?.term !== term || this.dependencies.commits.isQuorum(hasSpoken))
+    const wasReceivedSince = this.#contactedSince(this.#receivedAt, id, leadership?.heardAt ?? now);
+    if (leadership?.term !== term || this.dependencies.commits.isQuorum(wasReceivedSince))
       return void this.#leaderships.set(id, { term, heardAt: now, silentMs: 0, seenAt });
     if (!isPaused) leadership.silentMs += seenAt - leadership.seenAt;
     leadership.seenAt = seenAt;
-    if (leadership.silentMs > SILENCE_MS_MAX)
+    if (leadership.silentMs > WITHOUT_QUORUM_MS_MAX)
       throw new HistoryViolation(
         `${name} still leads term ${term}, but has not heard from a quorum since ${leadership.heardAt}`,
       );
@@ -161,7 +170,7 @@ export class QuorumChecker {
    * Returns a function that tells which members have contacted `leader` since then, according to `times`. The leader
    * itself counts.
    */
-  #since(times: ReadonlyMap<string, number>, leader: MemberId, since: number): (id: MemberId) => boolean {
+  #contactedSince(times: ReadonlyMap<string, number>, leader: MemberId, since: number): (id: MemberId) => boolean {
     const { subjects } = this.dependencies;
     return (id) => id === leader || times.get(subjects.raft(id, leader))! >= since;
   }

@@ -3,13 +3,13 @@ import { join } from "node:path";
 import type { DirectMode } from "./direct-mode";
 import type { Schedule } from "./schedule";
 
-/** A run that failed once, or that fails with a planted bug. */
+/** A stored run that once failed, or that fails with a mutant. */
 export interface Regression {
   readonly seed: number;
   readonly schedule: Schedule;
   /** Default: "off". */
   readonly direct?: DirectMode;
-  /** The mistake that this run has found. */
+  /** The bug that this run has found. */
   readonly why: string;
 }
 

@@ -4,7 +4,7 @@ import { shrinkSeed } from "./shrink-schedule";
 import { Simulation } from "./simulation";
 import type { SimulationReport } from "./simulation-report";
 
-/** Takes a minute or two. `npm run simulate:shrink` tries longer. */
+/** How many runs the shrinking of a failed seed may take, which is a minute or two. `npm run simulate:shrink` tries longer. */
 const SHRINK_RUNS_MAX = 60;
 
 /**
@@ -18,7 +18,7 @@ export async function runSeed(seed: number): Promise<SimulationReport> {
   } catch (error) {
     const { message } = error as Error;
     throw new Error(
-      `Seed ${seed} (replay it with ${replayCommand(seed)}): ${message}\n${await shrunk(seed)}`,
+      `Seed ${seed} (replay it with ${replayCommand(seed)}): ${message}\n${await shrinkAndDescribe(seed)}`,
       {
         cause: error,
       },
@@ -30,10 +30,10 @@ export function replayCommand(seed: number): string {
   return `npm run simulate -- --first ${seed} --seeds 1`;
 }
 
-async function shrunk(seed: number): Promise<string> {
-  const found = await shrinkSeed(seed, SHRINK_RUNS_MAX);
-  if (found === undefined) return "It did not fail again: the simulation is not deterministic";
-  const { schedule, error, itemsBefore } = found;
+async function shrinkAndDescribe(seed: number): Promise<string> {
+  const shrunk = await shrinkSeed(seed, SHRINK_RUNS_MAX);
+  if (shrunk === undefined) return "It did not fail again: the simulation is not deterministic";
+  const { schedule, error, itemsBefore } = shrunk;
   const file = writeRegression(`seed-${seed}`, {
     seed,
     why: error.message,

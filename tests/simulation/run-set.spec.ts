@@ -57,14 +57,14 @@ describe("a set of seeds", () => {
 
   it("names a state that no seed reached, if there were enough seeds for it", () => {
     const [common, rare] = ["repair mode was left", "a leader was deposed before its first commit"] as const;
-    const marks = SOMETIMES.filter((mark) => mark !== common && mark !== rare);
+    const marks = SOMETIMES.filter((state) => state !== common && state !== rare);
     expect(setOf(399, { marks }).shortfalls).toEqual([]);
     expect(setOf(400, { marks }).shortfalls).toEqual([`sometimes "${common}": never in 400 seeds`]);
     expect(setOf(4000, { marks }).shortfalls).toHaveLength(2);
   });
 
   it("blames new seeds for a missed state only when chance can't explain it", () => {
-    const marks = SOMETIMES.filter((mark) => mark !== "repair mode was left");
+    const marks = SOMETIMES.filter((state) => state !== "repair mode was left");
     expect(setOf(3999, { marks }, new RunSet("usual", "new")).shortfalls).toEqual([]);
     expect(setOf(4000, { marks }, new RunSet("usual", "new")).shortfalls).toHaveLength(1);
   });

@@ -5,20 +5,20 @@ import { seedsFor, SOME, SOMETIMES, SOMETIMES_WITH_WITNESS, type Mark } from "./
 import type { FaultCounts } from "./nemesis";
 import type { SimulationReport } from "./simulation-report";
 
-/** A smaller set may miss something by chance. */
-const GUARDED_SEEDS_MIN = 100;
+/** The smallest set of seeds whose coverage is checked. A smaller set may miss something by chance. */
+const CHECKED_SEEDS_MIN = 100;
 /**
  * A set of new seeds must be this many times as large before it is judged. Fixed seeds that reach a state do so in every run. But a state
  * that one set of new seeds in five misses would make the run flaky, and at ten times the size only one set in ten million misses it.
  */
 const NEW_SEEDS_FACTOR = 10;
 
-type Counted = {
+type ReportCounter = {
   [Name in keyof SimulationReport]: SimulationReport[Name] extends number ? Name : never;
 }[keyof SimulationReport];
 
-/** The minimum average per seed. A set of seeds below it has proven nothing. */
-const GUARDS = {
+/** The minimum average of each counter per seed. A set of seeds below it has proven nothing. */
+const MINIMUM_AVERAGES = {
   acknowledgedWrites: 50,
   reads: 30,
   unknown: 1 / 4,
@@ -43,14 +43,14 @@ const GUARDS = {
   watchProgress: 10,
   watchesCompacted: 1,
   watchesResumed: 1 / 4,
-} as const satisfies Partial<Record<Counted, number>>;
+} as const satisfies Partial<Record<ReportCounter, number>>;
 
-type Guarded = keyof typeof GUARDS;
-const GUARDED = Object.keys(GUARDS) as Guarded[];
+type CheckedCounter = keyof typeof MINIMUM_AVERAGES;
+const CHECKED_COUNTERS = Object.keys(MINIMUM_AVERAGES) as CheckedCounter[];
 
 /** What a set of seeds must have done. The seeds with a witness have few clients, so they prove little about watches and leases. */
-const DEMANDS = {
-  usual: { counts: GUARDED, marks: SOMETIMES, faults: DRAWN_FAULTS },
+const REQUIRED_COVERAGE = {
+  usual: { counts: CHECKED_COUNTERS, marks: SOMETIMES, faults: DRAWN_FAULTS },
   witness: {
     counts: ["acknowledgedWrites", "reads", "unknown", "leaders", "changes", "snapshots"],
     marks: SOMETIMES_WITH_WITNESS,
@@ -58,21 +58,21 @@ const DEMANDS = {
   },
 } as const;
 
-/** The minimum share of seeds for which the linearizability search must finish. */
-const SEARCHED_MIN = 0.9;
+/** The minimum fraction of seeds for which the linearizability search must finish. */
+const SEARCHED_FRACTION_MIN = 0.9;
 
 /** The results of many seeds, and whether they are enough to prove something. */
 export class RunSet {
-  readonly #sums = new Map<Guarded, number>(GUARDED.map((name) => [name, 0]));
+  readonly #sums = new Map<CheckedCounter, number>(CHECKED_COUNTERS.map((name) => [name, 0]));
   /** The number of seeds that reached each rare state. */
-  readonly #marked = new Map<Mark, number>(SOMETIMES.map((mark) => [mark, 0]));
+  readonly #seedsByRareState = new Map<Mark, number>(SOMETIMES.map((state) => [state, 0]));
   readonly #faults: FaultCounts[] = [];
   #seeds = 0;
   #searched = 0;
   #virtualMs = 0;
 
   constructor(
-    private readonly kind: keyof typeof DEMANDS = "usual",
+    private readonly kind: keyof typeof REQUIRED_COVERAGE = "usual",
     private readonly origin: "fixed" | "new" = "fixed",
   ) {}
 
@@ -80,9 +80,9 @@ export class RunSet {
     this.#seeds += 1;
     this.#virtualMs += report.virtualMs;
     if (report.searched) this.#searched += 1;
-    for (const name of GUARDED) this.#sums.set(name, this.#sums.get(name)! + report[name]);
+    for (const name of CHECKED_COUNTERS) this.#sums.set(name, this.#sums.get(name)! + report[name]);
     this.#faults.push(report.faults);
-    for (const mark of report.marks) this.#marked.set(mark, (this.#marked.get(mark) ?? 0) + 1);
+    for (const state of report.marks) this.#seedsByRareState.set(state, (this.#seedsByRareState.get(state) ?? 0) + 1);
   }
 
   get seeds(): number {
@@ -96,12 +96,12 @@ export class RunSet {
 
   /** All counts by name, and for each rare state the number of seeds that reached it. */
   get sums(): Readonly<Record<string, number>> {
-    return { searched: this.#searched, ...Object.fromEntries(this.#sums), ...this.#prefixedMarks() };
+    return { searched: this.#searched, ...Object.fromEntries(this.#sums), ...this.#labelledRareStates() };
   }
 
-  /** Whether the set has done all that a set of {@link SOME} seeds must do. */
+  /** Whether the set has done all that a set of {@link USUAL_SEED_COUNT} seeds must do. */
   get hasReachedAll(): boolean {
-    return this.#seeds >= GUARDED_SEEDS_MIN && this.#shortfallsAt(SOME).length === 0;
+    return this.#seeds >= CHECKED_SEEDS_MIN && this.#shortfallsAt(SOME).length === 0;
   }
 
   /** Describes each event that was too rare in these seeds. Empty for a small set. */
@@ -109,25 +109,25 @@ export class RunSet {
     return this.#shortfallsAt(this.#seeds / (this.origin === "new" ? NEW_SEEDS_FACTOR : 1));
   }
 
-  /** @param size The size of the set whose demands apply. */
+  /** @param size The size of the set whose required coverage applies. */
   #shortfallsAt(size: number): readonly string[] {
     const seeds = this.#seeds;
-    if (size < GUARDED_SEEDS_MIN) return [];
-    const { counts, marks, faults } = DEMANDS[this.kind];
-    const found = counts
-      .filter((name) => this.#sums.get(name)! <= seeds * GUARDS[name])
+    if (size < CHECKED_SEEDS_MIN) return [];
+    const { counts, marks, faults } = REQUIRED_COVERAGE[this.kind];
+    const shortfalls = counts
+      .filter((name) => this.#sums.get(name)! <= seeds * MINIMUM_AVERAGES[name])
       .map(
         (name) =>
-          `${name}: ${this.#sums.get(name)} in ${seeds} seeds, needed more than ${seeds * GUARDS[name]}`,
+          `${name}: ${this.#sums.get(name)} in ${seeds} seeds, needed more than ${seeds * MINIMUM_AVERAGES[name]}`,
       );
-    if (this.#searched <= seeds * SEARCHED_MIN)
-      found.push(`searched: only ${this.#searched} of ${seeds} histories`);
-    const missed = marks.filter((mark) => size >= seedsFor(mark) && (this.#marked.get(mark) ?? 0) === 0);
+    if (this.#searched <= seeds * SEARCHED_FRACTION_MIN)
+      shortfalls.push(`searched: only ${this.#searched} of ${seeds} histories`);
+    const missed = marks.filter((state) => size >= seedsFor(state) && (this.#seedsByRareState.get(state) ?? 0) === 0);
     const rare = rareFaults(this.#faults, faults).map((fault) => `fault ${fault}`);
-    return [...found, ...rare, ...missed.map((mark) => `sometimes "${mark}": never in ${seeds} seeds`)];
+    return [...shortfalls, ...rare, ...missed.map((state) => `sometimes "${state}": never in ${seeds} seeds`)];
   }
 
-  #prefixedMarks(): Record<string, number> {
-    return Object.fromEntries([...this.#marked].map(([mark, count]) => [`sometimes "${mark}"`, count]));
+  #labelledRareStates(): Record<string, number> {
+    return Object.fromEntries([...this.#seedsByRareState].map(([state, count]) => [`sometimes "${state}"`, count]));
   }
 }

@@ -15,7 +15,7 @@ export interface ScenarioOptions {
 interface Scenario {
   /** True if such a cluster can reach the state. */
   readonly suits: (options: ScenarioOptions) => boolean;
-  /** Draws one attempt, starting at time 0. */
+  /** Generates one attempt, starting at time 0. */
   readonly draw: (prng: Prng, options: ScenarioOptions) => readonly ScheduleItem[];
   /** The duration of one attempt. */
   readonly lastsMs: number;
@@ -26,16 +26,17 @@ const SCENARIO_CHANCE = 0.25;
 const BEGIN_MS = 2000;
 
 /** Starts a fault at `atMs` that lasts `forMs`. */
-function at(atMs: number, forMs: number, fault: Fault): ScheduleItem {
+function faultAt(atMs: number, forMs: number, fault: Fault): ScheduleItem {
   return { atMs, forMs, ...fault };
 }
 
 /** The time until a new member has caught up. */
-const REPLACES_MS = 700;
+const CATCH_UP_MS = 700;
 
+/** The faults that may hit the replacement of a member. */
 const DURING_REPLACEMENT: readonly ((prng: Prng) => readonly ScheduleItem[])[] = [
   () => [
-    at(REPLACES_MS, 1400, {
+    faultAt(CATCH_UP_MS, 1400, {
       kind: "crash-at",
       victim: "leader",
       boundary: "joint",
@@ -44,7 +45,7 @@ const DURING_REPLACEMENT: readonly ((prng: Prng) => readonly ScheduleItem[])[] =
     }),
   ],
   (prng) => [
-    at(REPLACES_MS + randomInteger(prng, 0, 50), randomInteger(prng, 50, 500), {
+    faultAt(CATCH_UP_MS + randomInteger(prng, 0, 50), randomInteger(prng, 50, 500), {
       kind: "slow-sync",
       victim: "leader",
       disk: "log",
@@ -52,8 +53,8 @@ const DURING_REPLACEMENT: readonly ((prng: Prng) => readonly ScheduleItem[])[] =
   ],
   // The other members have applied the joint configuration, but the leader hasn't.
   (prng) => [
-    at(REPLACES_MS, 400, { kind: "slow-sync", victim: "leader", disk: "state" }),
-    at(REPLACES_MS + randomInteger(prng, 50, 400), 900, {
+    faultAt(CATCH_UP_MS, 400, { kind: "slow-sync", victim: "leader", disk: "state" }),
+    faultAt(CATCH_UP_MS + randomInteger(prng, 50, 400), 900, {
       kind: "crash",
       victim: "leader",
       powerLoss: false,
@@ -73,10 +74,10 @@ const SCENARIOS: readonly Scenario[] = [
       const victim = randomInteger(prng, 0, voters - 1);
       const crash = { kind: "crash", victim, powerLoss: true } as const;
       return [
-        at(0, 1000, { kind: "slow-sync", victim, disk: "state" }),
-        at(randomInteger(prng, 100, 900), 200, { ...crash, loses: "log", pick: randomInteger(prng, 1, 20) }),
-        at(950, 1200, { kind: "isolate", victim }),
-        at(1500, 200, { ...crash, loses: "nothing", pick: 1 }),
+        faultAt(0, 1000, { kind: "slow-sync", victim, disk: "state" }),
+        faultAt(randomInteger(prng, 100, 900), 200, { ...crash, loses: "log", pick: randomInteger(prng, 1, 20) }),
+        faultAt(950, 1200, { kind: "isolate", victim }),
+        faultAt(1500, 200, { ...crash, loses: "nothing", pick: 1 }),
       ];
     },
   },
@@ -88,8 +89,8 @@ const SCENARIOS: readonly Scenario[] = [
       const victim = randomInteger(prng, 0, voters - 1);
       const boundary = randomPick<Boundary>(prng, ["snapshot-staged", "snapshot-decided"]);
       return [
-        at(0, 1500, { kind: "isolate", victim }),
-        at(1400, 1500, { kind: "crash-at", victim, boundary, skip: 0, powerLoss: randomChance(prng, 0.5) }),
+        faultAt(0, 1500, { kind: "isolate", victim }),
+        faultAt(1400, 1500, { kind: "crash-at", victim, boundary, skip: 0, powerLoss: randomChance(prng, 0.5) }),
       ];
     },
   },
@@ -98,8 +99,8 @@ const SCENARIOS: readonly Scenario[] = [
     suits: ({ operated }) => operated,
     lastsMs: 2200,
     draw: (prng) => [
-      at(0, 0, { kind: "order", action: "add", pick: 0 }),
-      at(REPLACES_MS, 0, { kind: "order", action: "replace", pick: randomInteger(prng, 0, 99) }),
+      faultAt(0, 0, { kind: "order", action: "add", pick: 0 }),
+      faultAt(CATCH_UP_MS, 0, { kind: "order", action: "replace", pick: randomInteger(prng, 0, 99) }),
       ...randomPick(prng, DURING_REPLACEMENT)(prng),
     ],
   },
@@ -108,8 +109,8 @@ const SCENARIOS: readonly Scenario[] = [
     suits: ({ voters }) => voters > 2,
     lastsMs: 3300,
     draw: (prng) => [
-      at(0, 2500, { kind: "one-way", victim: "leader", deaf: false }),
-      at(randomInteger(prng, 0, 300), 2500, { kind: "slow-sync", victim: "leader", disk: "log" }),
+      faultAt(0, 2500, { kind: "one-way", victim: "leader", deaf: false }),
+      faultAt(randomInteger(prng, 0, 300), 2500, { kind: "slow-sync", victim: "leader", disk: "log" }),
     ],
   },
   // Some members miss a few entries. Another one loses at least as many, and those that hold them are down.
@@ -121,9 +122,9 @@ const SCENARIOS: readonly Scenario[] = [
       const others = Array.from({ length: voters - 1 }, (_, nth) => (loser + nth + 1) % voters);
       const missMs = randomInteger(prng, 20, 150);
       return [
-        ...others.slice(0, voters >> 1).map((victim) => at(0, missMs, { kind: "isolate", victim })),
-        ...others.slice(voters >> 1).map((victim) => at(missMs, 2500, { kind: "isolate", victim })),
-        at(missMs, 50, { kind: "crash", victim: loser, powerLoss: true, loses: "log", pick: 20 }),
+        ...others.slice(0, voters >> 1).map((victim) => faultAt(0, missMs, { kind: "isolate", victim })),
+        ...others.slice(voters >> 1).map((victim) => faultAt(missMs, 2500, { kind: "isolate", victim })),
+        faultAt(missMs, 50, { kind: "crash", victim: loser, powerLoss: true, loses: "log", pick: 20 }),
       ];
     },
   },
@@ -132,19 +133,19 @@ const SCENARIOS: readonly Scenario[] = [
   {
     suits: ({ voters }) => voters > 2,
     lastsMs: 4900,
-    draw: (prng) => [at(0, 4800, { kind: "returning-leader", holdsUp: randomChance(prng, 0.5) })],
+    draw: (prng) => [faultAt(0, 4800, { kind: "returning-leader", holdsUp: randomChance(prng, 0.5) })],
   },
 ];
 
-/** Draws the events of a seed that has a scenario instead of random faults. Returns `undefined` for most seeds. */
+/** Generates the events of a seed that has a scenario instead of random faults. Returns `undefined` for most seeds. */
 export function drawScenario(seed: number, options: ScenarioOptions): ScheduleItem[] | undefined {
   const prng = streamOf(seed, "theme");
   if (!randomChance(prng, SCENARIO_CHANCE)) return undefined;
   const suitable = SCENARIOS.filter(({ suits }) => suits(options));
   if (suitable.length === 0) return undefined;
-  const { draw, lastsMs } = randomPick(prng, suitable);
+  const { draw: generate, lastsMs } = randomPick(prng, suitable);
   const items: ScheduleItem[] = [];
   for (let beginMs = BEGIN_MS; beginMs + lastsMs <= options.endMs; beginMs += lastsMs)
-    for (const item of draw(prng, options)) items.push({ ...item, atMs: beginMs + item.atMs });
+    for (const item of generate(prng, options)) items.push({ ...item, atMs: beginMs + item.atMs });
   return items;
 }

@@ -40,7 +40,7 @@ export type Fault =
       readonly kind: "crash";
       readonly victim: Victim;
       readonly powerLoss: boolean;
-      /** Lost in addition to unsynced data. Nothing is lost while another member has lost data. */
+      /** What the member loses in addition to unsynced data. Nothing is lost while another member has lost data. */
       readonly loses: "nothing" | "state" | "log" | "anchor-slot";
       /** The number of synced writes that the log loses, or the anchor slot. */
       readonly pick: number;
@@ -59,12 +59,12 @@ export type Fault =
   /** Members of a foreign cluster that use the same member ids. */
   | { readonly kind: "foreign-cluster"; readonly pick: number }
   | { readonly kind: "crash-watching"; readonly pick: number }
-  /** Brings a member into a rare state, and cuts the network in the middle of the next change of the voters. */
+  /** Brings a member into a rare state, and partitions the network in the middle of the next change of the voters. */
   | {
       readonly kind: "upset";
       readonly victim: Victim;
       readonly state: "held" | "log-lost" | "state-lost";
-      /** The entries of changes that are written before the one at which the cut comes. A replacement has two. */
+      /** How many entries of voter changes are written before the one at which the partition begins. A replacement has two. */
       readonly skip: number;
       /** Chooses who is cut off together with the victim, and how many writes its log loses. */
       readonly pick: number;
@@ -122,9 +122,9 @@ export type Fault =
       readonly kind: "lose-half";
       readonly how: "crash" | "cut" | "cut-with-gateway";
       readonly pick: number;
-      /** Set: the half is lost so long after an entry of the next change of the voters or their object. */
+      /** If set, the half is lost this long after an entry of the next change of the voters or their witness key. */
       readonly afterMs?: number;
-      /** Set: the operator begins such a change, by moving the witness to this store. */
+      /** If set, the operator begins such a change, by moving the witness to this store. */
       readonly address?: string;
     }
   /** An empty address removes the witness. */

@@ -14,7 +14,7 @@ const WATCH_CLIENTS = 4;
 /** The seeds above this one have a witness. A random choice would change the seeds of the regressions. */
 export const LAST_SEED_WITHOUT_WITNESS = 1_000_000_000;
 
-/** The participants of a seed and their options, as drawn. */
+/** The participants of a seed and their randomly chosen options. */
 export interface SeedOptions {
   /** All possible members, the initial ones first. */
   readonly memberIds: readonly MemberId[];
@@ -27,13 +27,13 @@ export interface SeedOptions {
   readonly losesLogs: boolean;
   /** True if logs are so short that a member needs a snapshot after an outage. */
   readonly keepsLittle: boolean;
-  /** `undefined`: far more than a run ever writes. */
+  /** The space quota. `undefined`: far more than a run ever writes. */
   readonly quota: QuotaOptions | undefined;
   /** True if an administrator sets and removes quotas of prefixes. */
   readonly hasPrefixQuotas: boolean;
   /** True if a client compacts. */
   readonly compacts: boolean;
-  /** Draws the options of one member, also for those that are created later. */
+  /** Picks the options of one member at random, also for those that are created later. */
   readonly memberOptions: () => MemberOptions;
   readonly limits: SmallLimits;
   /** The mix of requests of each client. */
@@ -52,7 +52,7 @@ export interface SeedOptions {
 
 export type MemberOptions = Omit<SimulatedMemberOptions, "name" | "memberId" | "clusterId" | "configuration">;
 
-/** Returns the same for the same seed. */
+/** Generates the options of a seed. The same seed always gives the same options. */
 export function drawSeedOptions(seed: number): SeedOptions {
   const prng = streamOf(seed, "cluster");
   const limits = limitsOf(seed);
@@ -60,28 +60,28 @@ export function drawSeedOptions(seed: number): SeedOptions {
   const count = randomPick(prng, hasWitness ? [2, 2, 2, 2, 4, 4] : [1, 3, 3, 3, 5]);
   const ids = Array.from(
     { length: count },
-    (_, at) => (BigInt(prng.next()) * 16n + BigInt(at + 1)) as MemberId,
+    (_, index) => (BigInt(prng.next()) * 16n + BigInt(index + 1)) as MemberId,
   );
-  const operated = randomChance(prng, 0.5);
-  const spare = operated ? randomInteger(prng, 1, 3) : 0;
+  const hasOperator = randomChance(prng, 0.5);
+  const spare = hasOperator ? randomInteger(prng, 1, 3) : 0;
   const memberIds = [...ids, ...ids.slice(0, spare).map((id) => (id + 8n) as MemberId)];
   const slow = randomChance(prng, 0.3);
   const compaction = randomPick(prng, ["none", "client", "automatic", "both"] as const);
   const autoCompaction =
-    compaction === "automatic" || compaction === "both" ? drawAutoCompaction(prng) : undefined;
-  const keepsLittle = randomChance(prng, 0.5);
-  const logKeepEntries = keepsLittle ? randomPick(prng, [1, 5, 20]) : 5000;
+    compaction === "automatic" || compaction === "both" ? randomAutoCompaction(prng) : undefined;
+  const hasShortLogs = randomChance(prng, 0.5);
+  const logKeepEntries = hasShortLogs ? randomPick(prng, [1, 5, 20]) : 5000;
   // The smallest limits in bytes are too small even for members that are only slow.
-  const logKeepBytesMax = keepsLittle ? randomPick(prng, [1000, 5000, 1024 * 1024]) : 1024 * 1024;
+  const logKeepBytesMax = hasShortLogs ? randomPick(prng, [1000, 5000, 1024 * 1024]) : 1024 * 1024;
   const snapshotChunkBytes = randomPick(prng, [200, 2000, 512 * 1024]);
-  const quota = randomChance(prng, 0.4) ? drawQuota(prng) : undefined;
+  const quota = randomChance(prng, 0.4) ? randomQuota(prng) : undefined;
   const listsUseMargin = quota !== undefined && seed % 10 === 0;
   const mixesBuilds = randomChance(prng, hasWitness ? 0.15 : 0.5);
   // A lagging anchor may miss the last lost entries, and so may the members. So a guarantee is only possible with a
   // strict anchor.
-  const losesLogs = randomChance(operated ? streamOf(seed, "lost logs") : prng, operated ? 0.6 : 0.8);
-  const strictAnchor = (losesLogs && !operated) || randomChance(prng, 0.2) || losesLogs;
-  const ofMembers: Omit<MemberOptions, "cacheBytesMax" | "state"> = {
+  const losesLogs = randomChance(hasOperator ? streamOf(seed, "lost logs") : prng, hasOperator ? 0.6 : 0.8);
+  const strictAnchor = (losesLogs && !hasOperator) || randomChance(prng, 0.2) || losesLogs;
+  const commonMemberOptions: Omit<MemberOptions, "cacheBytesMax" | "state"> = {
     logSpeed: { turnMsMax: slow ? 60 : 4, stallChance: slow ? 0.01 : 0, stallMsMax: 3000 },
     applySpeed: { turnMsMax: slow ? 30 : 2, stallChance: 0, stallMsMax: 0 },
     autoCompaction,
@@ -93,33 +93,33 @@ export function drawSeedOptions(seed: number): SeedOptions {
     quota: quota ?? { quotaBytes: Infinity, alarmClearing: "auto" },
     mixesBuilds,
   };
-  const memory = streamOf(seed, "memory of the applier");
+  const memoryPrng = streamOf(seed, "memory of the applier");
   const memberOptions = (): MemberOptions => {
     const cacheBytesMax = randomPick(prng, [1, 300, 1024 * 1024]);
     const layout = limits.inlineBytesMax === undefined ? undefined : layoutOf(4, limits.inlineBytesMax);
     return {
-      ...ofMembers,
+      ...commonMemberOptions,
       cacheBytesMax,
       applyMemory: {
-        applyStepBytes: randomPick(memory, [0, 400, Infinity]),
-        applyAnswerBytes: randomPick(memory, [100, 1024 * 1024, 1024 * 1024]),
+        applyStepBytes: randomPick(memoryPrng, [0, 400, Infinity]),
+        applyAnswerBytes: randomPick(memoryPrng, [100, 1024 * 1024, 1024 * 1024]),
       },
       state: { cacheBytesMax: 10 * cacheBytesMax, layout, countedRows: 1 },
     };
   };
-  const drawn = memberIds.map(memberOptions);
+  const pregenerated = memberIds.map(memberOptions);
   return {
     memberIds,
     founders: { incoming: ids, outgoing: [], learners: [] },
     hasWitness,
-    operated,
+    operated: hasOperator,
     mixesBuilds,
     losesLogs,
-    keepsLittle,
+    keepsLittle: hasShortLogs,
     quota,
     hasPrefixQuotas: randomChance(streamOf(seed, "prefix quotas"), 0.3),
     compacts: quota !== undefined || compaction === "client" || compaction === "both",
-    memberOptions: () => drawn.shift() ?? memberOptions(),
+    memberOptions: () => pregenerated.shift() ?? memberOptions(),
     limits,
     mixes: times(CLIENTS, () => randomPick(prng, ["register", "register", "txn"])),
     readsSerializably: randomChance(streamOf(seed, "serializable reads"), 0.3),
@@ -137,20 +137,20 @@ export function drawSeedOptions(seed: number): SeedOptions {
   };
 }
 
-function drawAutoCompaction(prng: Prng): AutoCompaction {
+function randomAutoCompaction(prng: Prng): AutoCompaction {
   return randomPick<AutoCompaction>(prng, [
     { mode: "revision", revisions: 10, everyMs: 700 },
     { mode: "periodic", periodMs: 1500 },
   ]);
 }
 
-function drawQuota(prng: Prng): QuotaOptions {
+function randomQuota(prng: Prng): QuotaOptions {
   return {
     quotaBytes: randomInteger(prng, 2000, 5000),
     alarmClearing: randomPick(prng, ["auto", "auto", "manual"]),
   };
 }
 
-function times<T>(count: number, draw: () => T): T[] {
-  return Array.from({ length: count }, draw);
+function times<T>(count: number, generate: () => T): T[] {
+  return Array.from({ length: count }, generate);
 }

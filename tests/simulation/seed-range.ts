@@ -14,7 +14,7 @@ const NEW_SEEDS = { min: 1_000_000, max: 900_000_000 };
 
 export function withSeedFlags(command: Command): Command {
   return command
-    .option("--minutes <minutes>", "play new seeds for this time", aboveZero, 5)
+    .option("--minutes <minutes>", "play new seeds for this time", parsePositiveNumber, 5)
     .addOption(
       new Option("--seeds <count>", "play so many seeds instead").argParser(positive).conflicts("minutes"),
     )
@@ -71,7 +71,7 @@ export function positive(text: string): number {
   return value;
 }
 
-function aboveZero(text: string): number {
+function parsePositiveNumber(text: string): number {
   if (!(Number(text) > 0)) throw new InvalidArgumentError("It must be a number above 0.");
   return Number(text);
 }

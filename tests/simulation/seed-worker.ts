@@ -9,10 +9,10 @@ export type SeedResult =
 
 parentPort?.on(
   "message",
-  (seed: number) => void resultOf(seed).then((result) => parentPort!.postMessage(result)),
+  (seed: number) => void runAndCatch(seed).then((result) => parentPort!.postMessage(result)),
 );
 
-async function resultOf(seed: number): Promise<SeedResult> {
+async function runAndCatch(seed: number): Promise<SeedResult> {
   try {
     return { seed, report: await runSeed(seed) };
   } catch (error) {

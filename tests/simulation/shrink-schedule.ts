@@ -39,11 +39,11 @@ export async function shrinkSeed(
   const { schedule } = new Simulation(seed);
   let error = await failureOf(seed);
   if (error === undefined) return undefined;
-  const kind = kindOf(error);
+  const kind = failureKind(error);
   const fails = async (items: Schedule): Promise<boolean> => {
     const failure = await failureOf(seed, items);
     // Only the same kind of failure counts. Otherwise the shrinker would move from one mistake to another.
-    if (failure === undefined || kindOf(failure) !== kind) return false;
+    if (failure === undefined || failureKind(failure) !== kind) return false;
     error = failure;
     progress?.(items.length);
     return true;
@@ -53,6 +53,6 @@ export async function shrinkSeed(
 }
 
 /** Returns the kind of a failure, without names and times. */
-function kindOf(error: Error): string {
+function failureKind(error: Error): string {
   return `${error.name}: ${error.message}`.slice(0, 60).replace(/[\d:].*/s, "");
 }

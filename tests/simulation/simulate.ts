@@ -23,7 +23,7 @@ const PROGRESS_MS = 5000;
 /** In the same directory. Bundled if this file is bundled. */
 const WORKER = join(__dirname, basename(__filename).replace("simulate", "seed-worker"));
 
-function optionsOf(argv: readonly string[]): SimulateOptions {
+function parseOptions(argv: readonly string[]): SimulateOptions {
   const rareStates = new Option(
     "--rare-states",
     "check the simulation itself: play the lowest seeds until all rare states were reached",
@@ -42,8 +42,8 @@ function optionsOf(argv: readonly string[]): SimulateOptions {
     .opts<SimulateOptions>();
 }
 
-/** Plays seeds in a thread until `take` has none. An uncaught error ends the thread, and counts as a failure of its seed. */
-function play(take: () => number | undefined, onResult: (result: SeedResult) => void): Promise<void> {
+/** Runs seeds in a thread until `take` has none left. An uncaught error ends the thread, and counts as a failure of its seed. */
+function runSeedsInWorker(take: () => number | undefined, onResult: (result: SeedResult) => void): Promise<void> {
   let seed = take();
   return new Promise((resolve) => {
     if (seed === undefined) return resolve();
@@ -52,7 +52,10 @@ function play(take: () => number | undefined, onResult: (result: SeedResult) => 
       onResult(result);
       const next = take();
       if (next === undefined) void worker.terminate();
-      else worker.postMessage((seed = next));
+      else {
+        seed = next;
+        worker.postMessage(seed);
+      }
     });
     worker.on("error", (error) => onResult({ seed: seed!, failure: `Seed ${seed}: ${inspect(error)}` }));
     worker.on("exit", () => resolve());
@@ -61,18 +64,18 @@ function play(take: () => number | undefined, onResult: (result: SeedResult) => 
 }
 
 async function main(argv: readonly string[]): Promise<number> {
-  const options = optionsOf(argv);
+  const options = parseOptions(argv);
   const range = new SeedRange(options, options.witness ? LAST_SEED_WITHOUT_WITNESS : 0);
   const { first } = range;
   const set = new RunSet(
     first > LAST_SEED_WITHOUT_WITNESS ? "witness" : "usual",
     options.seeds === undefined ? "new" : "fixed",
   );
-  /** The progress names them, so that a seed which never ends can be repeated too. */
-  const playing = new Set<number>();
+  /** The seeds that are running. The progress line names them, so that a seed which never ends can be repeated too. */
+  const runningSeeds = new Set<number>();
   const failed: number[] = [];
   const startedAt = performance.now();
-  const pace = (): string => {
+  const describeProgress = (): string => {
     const seconds = (performance.now() - startedAt) / 1000;
     const { user, system } = process.cpuUsage();
     const virtualSeconds = set.virtualMs / 1000;
@@ -84,24 +87,24 @@ async function main(argv: readonly string[]): Promise<number> {
     );
   };
   const progress = setInterval(
-    () => console.error(`${pace()}; playing ${[...playing].join(", ")}`),
+    () => console.error(`${describeProgress()}; playing ${[...runningSeeds].join(", ")}`),
     PROGRESS_MS,
   );
   const take = (): number | undefined => {
     const seed = options.rareStates && set.hasReachedAll ? undefined : range.take();
-    if (seed !== undefined) playing.add(seed);
+    if (seed !== undefined) runningSeeds.add(seed);
     return seed;
   };
   const onResult = (result: SeedResult): void => {
-    playing.delete(result.seed);
+    runningSeeds.delete(result.seed);
     if ("report" in result) return set.add(result.report);
     failed.push(result.seed);
     console.error(result.failure);
   };
-  await Promise.all(Array.from({ length: options.jobs }, () => play(take, onResult)));
+  await Promise.all(Array.from({ length: options.jobs }, () => runSeedsInWorker(take, onResult)));
   clearInterval(progress);
   for (const [name, sum] of Object.entries(set.sums)) console.log(`${String(sum).padStart(9)}  ${name}`);
-  console.log(`${pace()}; from seed ${first} on`);
+  console.log(`${describeProgress()}; from seed ${first} on`);
   const { shortfalls } = set;
   for (const text of shortfalls) console.log(text);
   for (const seed of failed) console.log(`failed: ${replayCommand(seed)}`);

@@ -27,7 +27,7 @@ export interface SimulatedClientOptions {
 /** A client with one call at a time. All its written values are unique. */
 export class SimulatedClient {
   readonly operations: Operation[] = [];
-  readonly #seen = new Map<string, Version | undefined>();
+  readonly #seenVersions = new Map<string, Version | undefined>();
   #stopped = false;
 
   constructor(
@@ -46,7 +46,7 @@ export class SimulatedClient {
   start(): void {
     const { time, prng } = this.dependencies;
     time.setTimer(randomInteger(prng, 0, this.options.thinkMsMax), () => {
-      if (!this.#stopped) this.#call(this.#draw());
+      if (!this.#stopped) this.#call(this.#randomRequest());
     });
   }
 
@@ -59,11 +59,11 @@ export class SimulatedClient {
     this.#call(request, done);
   }
 
-  #draw(): StoreRequest {
+  #randomRequest(): StoreRequest {
     const { keys, mix, number, readsSerializably = false } = this.options;
     const { prng } = this.dependencies;
     const name = `${number}:${this.operations.length}`;
-    const request = drawRequest(prng, mix, keys, { name, seen: this.#seen });
+    const request = drawRequest(prng, mix, keys, { name, seen: this.#seenVersions });
     const isSerializable = readsSerializably && request.kind === "range" && randomChance(prng, 0.5);
     return isSerializable ? { ...request, serializable: true } : request;
   }
@@ -82,7 +82,7 @@ export class SimulatedClient {
     const reply = (outcome: CallOutcome): void => {
       operation.returnedAt = time.now();
       operation.outcome = outcomeOf(request, outcome);
-      if (operation.outcome.kind === "ok") noteSeen(this.#seen, request, operation.outcome.result);
+      if (operation.outcome.kind === "ok") noteSeen(this.#seenVersions, request, operation.outcome.result);
       if (done !== undefined) done(operation);
       else this.start();
     };

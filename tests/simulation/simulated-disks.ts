@@ -65,12 +65,12 @@ export class SimulatedDisks {
 
   /** Opens a copy of the log and of the state. Only while it is down. */
   openCopy(): { readonly log: LogStorage; readonly storage: MemorySnapshotStorage<StateColumn> } {
-    const log = MemoryLogStorage.open(filled(new MemoryLogDisk(), this.#log));
+    const log = MemoryLogStorage.open(copyRowsInto(new MemoryLogDisk(), this.#log));
     const { index } = log.start.compacted;
     const { disk, sealed } = this.#state;
-    const place = new MemoryStatePlace<StateColumn>(STATE_COLUMNS);
-    filled(place.disk, sealed?.index === index ? sealed.disk : disk);
-    return { log, storage: new MemorySnapshotStorage(place, index) };
+    const stateCopy = new MemoryStatePlace<StateColumn>(STATE_COLUMNS);
+    copyRowsInto(stateCopy.disk, sealed?.index === index ? sealed.disk : disk);
+    return { log, storage: new MemorySnapshotStorage(stateCopy, index) };
   }
 
   openAnchor(): SlottedAnchor {
@@ -146,7 +146,7 @@ export class SimulatedDisks {
     return this.#isFull;
   }
 
-  /** Called by a new process. The one before has already met earlier failures. */
+  /** Is called by a new process, to make the writes of a full disk fail again. The previous process has used up the earlier failures. */
   refuseIfFull(): void {
     if (!this.#isFull) return;
     this.failWrites("log", false);
@@ -154,7 +154,7 @@ export class SimulatedDisks {
   }
 }
 
-function filled<Column extends string, Copy extends MemoryDisk<Column>>(
+function copyRowsInto<Column extends string, Copy extends MemoryDisk<Column>>(
   copy: Copy,
   original: MemoryDisk<Column>,
 ): Copy {

@@ -12,7 +12,7 @@ import type { SimulatedMember } from "./simulated-member";
 
 export interface SimulatedFanoutOptions {
   readonly name: string;
-  /** Small, so that watchers often need history, in many pieces. */
+  /** Small, so that watchers often need history, in many chunks. */
   readonly windowBytesMax: number;
   readonly historyChunkBytes: number;
 }
@@ -46,7 +46,7 @@ export class SimulatedFanout {
     const { time, prng, network, subjects, home } = this.dependencies;
     const source = ((BigInt(prng.next()) << 32n) | BigInt(prng.next())) as SourceId;
     // In a quarter of the starts, memory is short and every delivery waits for its turn.
-    const isShort = source % 4n === 0n;
+    const isMemoryShort = source % 4n === 0n;
     this.#fanout = new Fanout(
       {
         ...this.options,
@@ -54,7 +54,7 @@ export class SimulatedFanout {
         source,
         streamsMax: 1000,
         eventSubjects: false,
-        ...(isShort && { deliveryTurnBytes: 2048 }),
+        ...(isMemoryShort && { deliveryTurnBytes: 2048 }),
       },
       {
         transport: network.connect(this.name),
@@ -63,9 +63,9 @@ export class SimulatedFanout {
         subjects,
         clock: time,
         scheduler: time,
-        logger: listeningLogger((message) => this.#heard(message)),
+        logger: listeningLogger((message) => this.#onLogMessage(message)),
         tracer: NO_TRACER,
-        memory: { ...NO_PRESSURE, isShort },
+        memory: { ...NO_PRESSURE, isShort: isMemoryShort },
         tokens: newTokenProvider({ authToken: "simple", tokenTtlMs: 300_000 }, { now: () => time.now() }),
       },
     );
@@ -78,11 +78,11 @@ export class SimulatedFanout {
     this.#fanout = undefined;
   }
 
-  #heard(message: string): void {
-    const { marks } = this.dependencies;
+  #onLogMessage(message: string): void {
+    const { marks: rareStates } = this.dependencies;
     if (message === "the feed has a gap; going on with history")
-      marks?.sometimes("a fan-out continued with history after a gap in its feed");
+      rareStates?.sometimes("a fan-out continued with history after a gap in its feed");
     if (message === "no node answers: streams are given up")
-      marks?.sometimes("a fan-out closed its streams because no node answered");
+      rareStates?.sometimes("a fan-out closed its streams because no node answered");
   }
 }

@@ -103,7 +103,7 @@ export class SimulatedGateway {
   }
 
   write({ kind, bytes }: RawCommand & { readonly kind: WriteKind }, done: AnswerCallback): void {
-    this.#call(this.#writing(kind), bytes, done);
+    this.#call(this.#writeMethod(kind), bytes, done);
   }
 
   read({ kind, bytes }: RawRead & { readonly kind: SimulatedReadKind }, done: AnswerCallback): void {
@@ -124,7 +124,7 @@ export class SimulatedGateway {
     this.#call(kind === "keep-alive" ? lease.keepAlive : lease.timeToLive, bytes, done);
   }
 
-  #writing(kind: WriteKind): ApiMethod {
+  #writeMethod(kind: WriteKind): ApiMethod {
     const { kv, lease, alarm } = this.#gateway;
     switch (kind) {
       case "put":

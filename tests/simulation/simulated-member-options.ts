@@ -11,6 +11,7 @@ import type { SimulatedStart } from "./simulated-start";
 import type { LaneSpeed } from "./slow-lane";
 import type { SmallLimits } from "./small-limits";
 
+/** The options and dependencies that a host adds to a simulated raft-node. */
 export interface Wiring {
   readonly options: Partial<RaftNodeOptions>;
   readonly dependencies: Partial<RaftNodeDependencies>;
@@ -48,7 +49,7 @@ export interface SimulatedMemberOptions {
   readonly corruptCheckMs?: number;
   /** True if it compares its state with other members before it serves. */
   readonly initialCorruptCheck?: boolean;
-  /** Set: it runs with --auto-heal. */
+  /** If set, the member runs with --auto-heal. */
   readonly healing?: { readonly spareAfterMs: number; readonly perHourMax: number };
   /** Default: no site, and the usual priority. */
   readonly placement?: Placement;
@@ -61,7 +62,7 @@ export interface SimulatedMemberOptions {
   readonly limits?: SmallLimits;
   /** True if it only communicates with other members. It serves no clients and doesn't announce its leadership. */
   readonly raftOnly?: boolean;
-  /** Returns the layer around each of its connections. */
+  /** Returns the direct-link layer around each of the member's connections. */
   readonly shortWay?: () => ShortWay;
   /** Returns what a host that runs the real lifecycle adds to each start of the node. */
   readonly wire?: (start: SimulatedStart, node: () => RaftNode) => Wiring;

@@ -68,7 +68,7 @@ export interface SimulatedMemberDependencies {
 }
 
 /** The time until an operator replaces a version that is too old. */
-const OPERATOR_MS = 300;
+const UPGRADE_DELAY_MS = 300;
 
 /** Event counts of a member since its first start. */
 export class MemberCounts {
@@ -104,11 +104,11 @@ export class SimulatedMember implements CheckedMember {
   #clusterId: bigint;
   #subjects: Subjects;
   #running: SimulatedProcess | undefined;
-  #isWhole = true;
+  #hasIntactState = true;
   #retired = false;
   /** While it is down: its log has lost its end, and the member had not repaired that. */
-  #isCut = false;
-  #isCalm = false;
+  #hasUnrepairedLog = false;
+  #stallsEnded = false;
   /** True if NOSPACE is active in its state. */
   #isAlarmed = false;
 
@@ -169,12 +169,12 @@ export class SimulatedMember implements CheckedMember {
 
   /** True if it has applied an entry since it last lost its state. */
   get isWhole(): boolean {
-    return this.#isWhole;
+    return this.#hasIntactState;
   }
 
   /** True if its log has lost entries that it once held. */
   get isRepairing(): boolean {
-    return this.#isCut || this.node?.status().repairing === true;
+    return this.#hasUnrepairedLog || this.node?.status().repairing === true;
   }
 
   /** True if it waits at an entry that it can't apply. */
@@ -182,7 +182,7 @@ export class SimulatedMember implements CheckedMember {
     return (this.node?.status().heldIndex ?? 0) > 0;
   }
 
-  /** True if it is held, or may be after its next start. */
+  /** True if it is held at an entry that it can't apply, or may be after its next start. */
   get mayBeHeld(): boolean {
     return (this.disks.holdMarks.read()?.index ?? 0) > (this.node?.status().appliedIndex ?? 0);
   }
@@ -251,13 +251,13 @@ export class SimulatedMember implements CheckedMember {
     try {
       this.#boot();
     } catch (error) {
-      if (!this.#isEnd(error)) throw error;
+      if (!this.#crashIfFatal(error)) throw error;
     }
   }
 
   /** Kills the process. With `powerLoss`, some unsynced data are lost; with `losesState`, the whole state. */
   crash(powerLoss: boolean, losesState = false): void {
-    this.#isCut = this.isRepairing;
+    this.#hasUnrepairedLog = this.isRepairing;
     this.dependencies.network.crash(this.name);
     this.#running?.kill();
     this.#running = undefined;
@@ -265,17 +265,17 @@ export class SimulatedMember implements CheckedMember {
     this.disks.crash(powerLoss);
     if (!losesState) return;
     this.disks.loseState();
-    this.#isWhole = false;
+    this.#hasIntactState = false;
   }
 
   /** Loses up to `syncs` of the newest synced log writes. Only while it is down. */
   loseLog(syncs: number): void {
     this.counts.losses += 1;
-    this.#isCut = true;
+    this.#hasUnrepairedLog = true;
     this.disks.rotLog(syncs);
   }
 
-  /** Restarts it with either version. */
+  /** Restarts the member with a randomly chosen build, as in a rolling upgrade. */
   roll(): void {
     if (!this.running) return;
     this.crash(false);
@@ -311,7 +311,7 @@ export class SimulatedMember implements CheckedMember {
 
   /** From now on its disks don't stall any more. */
   calm(): void {
-    this.#isCalm = true;
+    this.#stallsEnded = true;
   }
 
   /** Changes a row of its state without an entry, to simulate corruption. */
@@ -344,7 +344,7 @@ export class SimulatedMember implements CheckedMember {
     return plan;
   }
 
-  /** A recovery has given its log to this cluster, while it was down. */
+  /** Records that a recovery has moved the member's log to this cluster, while it was down. */
   continueIn(clusterId: bigint): void {
     this.#clusterId = clusterId;
     this.#durability = this.#newDurabilityChecker();
@@ -369,7 +369,7 @@ export class SimulatedMember implements CheckedMember {
   #boot(): void {
     this.disks.refuseIfFull();
     const start = this.#open();
-    this.#expectSound(start);
+    this.#checkStoredData(start);
     this.#isAlarmed = start.state.stateMachine.condition.alarms.length > 0;
     const { quorums } = this.dependencies;
     const process = new SimulatedProcess(
@@ -388,17 +388,17 @@ export class SimulatedMember implements CheckedMember {
         crashPoint: this.crashPoint,
         durability: this.#durability,
         receives: quorums && ((message) => quorums.receives(this, message)),
-        publishes: quorums && ((...said) => quorums.publishes(this, ...said)),
-        isEnd: (error) => this.#isEnd(error),
-        isCalm: () => this.#isCalm,
+        publishes: quorums && ((...args) => quorums.publishes(this, ...args)),
+        isEnd: (error) => this.#crashIfFatal(error),
+        isCalm: () => this.#stallsEnded,
         reported: (report) => this.#reported(start.state, report),
         removed: () => this.#retire(),
-        outdated: () => this.#outdated(),
+        outdated: () => this.#onOutdated(),
         damaged: (why) => this.dependencies.damaged(this, why),
       },
     );
     process.start();
-    this.#isCut = false;
+    this.#hasUnrepairedLog = false;
     for (const disk of this.#hung) process.lane(disk).hold();
     this.#running = process;
   }
@@ -408,22 +408,26 @@ export class SimulatedMember implements CheckedMember {
     const anchor = this.disks.openAnchor();
     const state = this.#openState(this.disks.openState(log.start.compacted.index));
     const { position, membership } = state.stateMachine;
-    const found = { start: log.start, anchor: anchorFindings(anchor, log), position, membership };
+    const stored = { start: log.start, anchor: anchorFindings(anchor, log), position, membership };
     const { holdMarks, mayHaveAppliedUpTo } = this.disks;
-    return { log, anchor, state, holdMarks, mayHaveAppliedUpTo, decision: decideStart(this.name, found) };
+    return { log, anchor, state, holdMarks, mayHaveAppliedUpTo, decision: decideStart(this.name, stored) };
   }
 
-  /** Checks that it finds everything that it left, except for lost data. @throws {HistoryViolation} */
-  #expectSound({ log, state, decision }: SimulatedStart): void {
+  /**
+   * Checks that the member finds everything that it left on its disks, except for data that were lost on purpose.
+   *
+   * @throws {HistoryViolation}
+   */
+  #checkStoredData({ log, state, decision }: SimulatedStart): void {
     this.#durability.begins(decision);
     if (state.stateMachine.position.index < log.start.compacted.index) {
       this.counts.damages += 1;
-      if (this.#isWhole)
+      if (this.#hasIntactState)
         throw new HistoryViolation(`the state of ${this.name} ends before the start of its log`);
     }
     if (decision.promised === undefined) return;
     this.counts.repairs += 1;
-    if (!this.#isCut) throw new HistoryViolation(`${this.name} lacks entries that its log never lost`);
+    if (!this.#hasUnrepairedLog) throw new HistoryViolation(`${this.name} lacks entries that its log never lost`);
   }
 
   #openState(storage: MemorySnapshotStorage<StateColumn>): AppliedState {
@@ -454,18 +458,18 @@ export class SimulatedMember implements CheckedMember {
     if (report.kind !== "applied" && report.kind !== "snapshot-installed") return;
     const { position, condition } = report;
     this.dependencies.applied(this, position, (from) => readEvents(store, from));
-    this.#isWhole = true;
+    this.#hasIntactState = true;
     const wasAlarmed = this.#isAlarmed;
     this.#isAlarmed = condition.alarms.length > 0;
     if (this.#isAlarmed && !wasAlarmed) this.dependencies.spaceAlarm(position.index);
   }
 
-  /** Its process has ended because its version is too old. */
-  #outdated(): void {
+  /** Handles a process that has ended because its version is too old. */
+  #onOutdated(): void {
     if (!this.running) return;
     this.#build.refused();
     this.crash(false);
-    this.dependencies.time.setTimer(OPERATOR_MS, () => {
+    this.dependencies.time.setTimer(UPGRADE_DELAY_MS, () => {
       if (!this.running) this.start();
     });
   }
@@ -476,7 +480,7 @@ export class SimulatedMember implements CheckedMember {
   }
 
   /** Ends the process for good if `error` requires it. */
-  #isEnd(error: unknown): boolean {
+  #crashIfFatal(error: unknown): boolean {
     if (error instanceof StorageWriteError) {
       this.counts.diskDeaths += 1;
       this.crash(true);

@@ -21,7 +21,7 @@ export interface SimulatedOperatorDependencies {
   readonly members: readonly SimulatedMember[];
 }
 
-/** Repeated according to their probability. */
+/** The actions of an operator. The more likely ones are listed several times. */
 export const OPERATOR_ACTIONS: readonly OperatorAction[] = [
   "add",
   "add",
@@ -64,9 +64,9 @@ export class SimulatedOperator {
   act(action: OperatorAction, pick: number): boolean {
     const leader = this.#leader;
     if (leader?.node === undefined) return false;
-    const order = this.#order(action, pick, leader.node.status().members);
-    if (order === undefined) return false;
-    this.#send(leader.id, order);
+    const request = this.#buildRequest(action, pick, leader.node.status().members);
+    if (request === undefined) return false;
+    this.#send(leader.id, request);
     return true;
   }
 
@@ -81,14 +81,14 @@ export class SimulatedOperator {
     return this.dependencies.members.find((member) => member.node?.status().leader === member.id);
   }
 
-  #order(
+  #buildRequest(
     action: OperatorAction,
     pick: number,
-    known: readonly NodeMember[],
+    members: readonly NodeMember[],
   ): MembershipChangeRequest["order"] | undefined {
-    const of = (ids: readonly MemberId[]): MemberId => ids[pick % ids.length]!;
-    const voters = known.filter(hasVote).map(({ id }) => id);
-    const learners = known.filter((member) => !hasVote(member)).map(({ id }) => id);
+    const pickFrom = (ids: readonly MemberId[]): MemberId => ids[pick % ids.length]!;
+    const voters = members.filter(hasVote).map(({ id }) => id);
+    const learners = members.filter((member) => !hasVote(member)).map(({ id }) => id);
     switch (action) {
       case "add": {
         const member = this.#spare();
@@ -97,13 +97,13 @@ export class SimulatedOperator {
       case "promote":
         return learners[0] && this.#change({ kind: "promote", id: learners[0] });
       case "remove":
-        return voters.length < 3 ? undefined : this.#change({ kind: "remove", id: of(voters) });
+        return voters.length < 3 ? undefined : this.#change({ kind: "remove", id: pickFrom(voters) });
       case "replace": {
-        const by = learners[0] === undefined ? this.#spare() : clusterMember(learners[0]);
-        return by && this.#change({ kind: "replace", id: of(voters), by });
+        const replacement = learners[0] === undefined ? this.#spare() : clusterMember(learners[0]);
+        return replacement && this.#change({ kind: "replace", id: pickFrom(voters), by: replacement });
       }
       case "move-leader":
-        return { kind: "move-leader", to: of([...voters, ...learners]) };
+        return { kind: "move-leader", to: pickFrom([...voters, ...learners]) };
     }
   }
 
@@ -120,15 +120,15 @@ export class SimulatedOperator {
     return { kind: "change", request: { changeId, change } };
   }
 
-  #send(to: MemberId, order: MembershipChangeRequest["order"]): void {
+  #send(to: MemberId, request: MembershipChangeRequest["order"]): void {
     const { transport, subjects } = this.dependencies;
-    const payload = encodeMembershipOrder({ order, skipHealthCheck: false });
+    const payload = encodeMembershipOrder({ order: request, skipHealthCheck: false });
     transport.request(subjects.node(to, "membership"), payload, { timeoutMs: 3000 }, (result) => {
       if (result.kind !== "answer") return;
       const answer = decodeNodeAnswer(result.payload);
       if (answer.kind === "refused" || answer.results[0]?.ok !== true) this.#refused += 1;
-      else if (order.kind === "change") this.#changes += 1;
-      else if (order.kind === "move-leader") this.#transfers += 1;
+      else if (request.kind === "change") this.#changes += 1;
+      else if (request.kind === "move-leader") this.#transfers += 1;
     });
   }
 }

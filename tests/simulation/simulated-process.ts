@@ -77,14 +77,14 @@ export class SimulatedProcess {
   readonly #commitIndex: CommitIndexChecker;
   readonly #process: PausableProcess;
   readonly #proposals: ProposalChecker;
-  readonly #lanes: { readonly log: SlowLane<LogWriterMessage>; readonly state: SlowLane<ApplierMessage> };
+  readonly #threads: { readonly log: SlowLane<LogWriterMessage>; readonly state: SlowLane<ApplierMessage> };
 
   constructor(
     private readonly options: SimulatedProcessOptions,
     start: SimulatedStart,
     private readonly dependencies: SimulatedProcessDependencies,
   ) {
-    const { clock, prng, crashPoint, marks, durability } = dependencies;
+    const { clock, prng, crashPoint, marks: rareStates, durability } = dependencies;
     this.state = start.state;
     this.#proposals = new ProposalChecker(durability.member);
     const leases = new LeaseChecker(
@@ -92,25 +92,25 @@ export class SimulatedProcess {
       { clock },
     );
     this.#leases = leases;
-    const vouches = new CommitIndexChecker(options, start, { node: () => this.node });
-    this.#commitIndex = vouches;
+    const commitIndexChecker = new CommitIndexChecker(options, start, { node: () => this.node });
+    this.#commitIndex = commitIndexChecker;
     this.#process = new PausableProcess(clock, {
       receiving: (message) => {
         this.#proposals.receives(message);
         leases.receives(message);
-        vouches.receives(message);
+        commitIndexChecker.receives(message);
         dependencies.receives?.(message);
       },
-      sending: (...said) => {
+      sending: (...args) => {
         crashPoint.cross("send");
-        durability.publishes(...said);
-        this.#proposals.publishes(...said);
-        leases.publishes(...said);
-        dependencies.publishes?.(...said);
+        durability.publishes(...args);
+        this.#proposals.publishes(...args);
+        leases.publishes(...args);
+        dependencies.publishes?.(...args);
       },
       isEnd: dependencies.isEnd,
     });
-    const observer = new MemberObserver({ marks, clock });
+    const observer = new MemberObserver({ marks: rareStates, clock });
     this.#observer = observer;
     const reports = {
       tell: (report: LogWriterReport | LogWriterBegun | ApplierReport): void => {
@@ -125,7 +125,7 @@ export class SimulatedProcess {
     };
     const applierReports = {
       tell: (report: ApplierReport): void => {
-        if (report.kind === "together") return report.reports.forEach((each) => applierReports.tell(each));
+        if (report.kind === "together") return report.reports.forEach((part) => applierReports.tell(part));
         observer.reported(report);
         leases.reported(report);
         if (report.kind === "applied" || report.kind === "snapshot-installed")
@@ -134,9 +134,9 @@ export class SimulatedProcess {
         reports.tell(report);
       },
     };
-    this.#lanes = { log: this.#logLane(start, reports), state: this.#stateLane(start, applierReports) };
+    this.#threads = { log: this.#createLogThread(start, reports), state: this.#createApplyThread(start, applierReports) };
     const bootNonce = prng.next();
-    this.node = this.#nodeOf(start, observer, bootNonce);
+    this.node = this.#createNode(start, observer, bootNonce);
   }
 
   /** True if NOSPACE was active for everything that it applied last. */
@@ -159,8 +159,8 @@ export class SimulatedProcess {
 
   kill(): void {
     this.#process.kill();
-    this.#lanes.log.kill();
-    this.#lanes.state.kill();
+    this.#threads.log.kill();
+    this.#threads.state.kill();
     this.node.stop();
   }
 
@@ -175,7 +175,7 @@ export class SimulatedProcess {
 
   /** The thread that writes to this disk. */
   lane(disk: "log" | "state"): { hold(): void; release(): void } {
-    return this.#lanes[disk];
+    return this.#threads[disk];
   }
 
   #crossApplied({ membership }: Extract<ApplierReport, { kind: "applied" }>): void {
@@ -185,7 +185,7 @@ export class SimulatedProcess {
     if (isJoint && this.node.status().leader === this.options.memberId) crashPoint.cross("joint");
   }
 
-  #logLane(
+  #createLogThread(
     { log, anchor, decision }: SimulatedStart,
     reports: { tell(report: LogWriterReport | LogWriterBegun): void },
   ): SlowLane<LogWriterMessage> {
@@ -198,10 +198,10 @@ export class SimulatedProcess {
       { storage: log, anchor: keeper, reports, clock: this.#process },
     );
     actor.receive({ kind: "begin", ...decision });
-    return this.#slowLane(this.options.logSpeed, this.dependencies.crashPoint.crossing("log-write", actor));
+    return this.#createThread(this.options.logSpeed, this.dependencies.crashPoint.crossing("log-write", actor));
   }
 
-  #stateLane(
+  #createApplyThread(
     { holdMarks: marks, mayHaveAppliedUpTo }: SimulatedStart,
     reports: { tell(report: ApplierReport): void },
   ): SlowLane<ApplierMessage> {
@@ -240,31 +240,31 @@ export class SimulatedProcess {
       },
       { state, snapshots, marks, crashes: NO_CRASHES, reports, clock, background, written },
     );
-    return this.#slowLane(applySpeed, this.dependencies.crashPoint.crossing("apply", failStop.actor(actor)));
+    return this.#createThread(applySpeed, this.dependencies.crashPoint.crossing("apply", failStop.actor(actor)));
   }
 
-  /** Passes messages to `lane`. The process may end once its log starts after a snapshot. */
-  #withCrashPoint(lane: SlowLane<ApplierMessage>): ActorRef<ApplierMessage> {
+  /** Passes messages to `thread`. The process may end once its log starts after a snapshot. */
+  #withCrashPoint(thread: SlowLane<ApplierMessage>): ActorRef<ApplierMessage> {
     return {
       tell: (message) => {
         if (message.kind === "snapshot-install") this.dependencies.crashPoint.cross("snapshot-decided");
-        lane.tell(message);
+        thread.tell(message);
       },
     };
   }
 
-  #slowLane<M>(speed: LaneSpeed, actor: Actor<M>): SlowLane<M> {
-    const { prng, isCalm, isEnd } = this.dependencies;
+  #createThread<M>(speed: LaneSpeed, actor: Actor<M>): SlowLane<M> {
+    const { prng, isCalm: haveStallsEnded, isEnd } = this.dependencies;
     return new SlowLane<M>(speed, {
       actor,
       clock: this.#process,
       prng,
-      isCalm,
+      isCalm: haveStallsEnded,
       failed: (error) => void isEnd(error),
     });
   }
 
-  #nodeOf(start: SimulatedStart, observer: MemberObserver, bootNonce: number): RaftNode {
+  #createNode(start: SimulatedStart, observer: MemberObserver, bootNonce: number): RaftNode {
     const { log, state, decision } = start;
     const { options } = this;
     const wiring = options.wire?.(start, () => this.node);
@@ -323,10 +323,10 @@ export class SimulatedProcess {
         witness: options.witness?.access ?? NO_WITNESS,
         logWriter: [observer, this.#leases, this.#commitIndex, durability, this.#proposals].reduce<
           ActorRef<LogWriterMessage>
-        >((lane, watch) => watch.logWriter(lane), this.#lanes.log),
+        >((channel, checker) => checker.logWriter(channel), this.#threads.log),
         applier: [observer, this.#leases, this.#commitIndex, durability].reduce(
-          (lane, watch) => watch.applier(lane),
-          this.#withCrashPoint(this.#lanes.state),
+          (channel, checker) => checker.applier(channel),
+          this.#withCrashPoint(this.#threads.state),
         ),
         start: { ...log.start, incarnation, hardState },
         repairUntil: promised?.at,

@@ -41,9 +41,9 @@ export class SimulatedWatchClient {
   #epoch = 0;
   #watchedRanges: WatchedRange[] = [];
   /** The responses to create requests must arrive in the order of the requests. */
-  #creates: (WatchedRange | "refused")[] = [];
+  #pendingCreates: (WatchedRange | "refused")[] = [];
   /** Cancelled watchers without a confirmation yet. Until then, events may arrive. */
-  #leaving = new Map<bigint, WatchedRange>();
+  #cancelling = new Map<bigint, WatchedRange>();
   #responses = 0;
   #stopped = false;
   resumed = 0;
@@ -67,9 +67,9 @@ export class SimulatedWatchClient {
 
   start(): void {
     const { prng } = this.dependencies;
-    this.#watchedRanges = Array.from({ length: randomInteger(prng, 1, 3) }, () => this.#addRange());
+    this.#watchedRanges = Array.from({ length: randomInteger(prng, 1, 3) }, () => this.#randomRange());
     this.#open();
-    this.#act();
+    this.#scheduleAction();
   }
 
   /** Keeps the current watchers from now on. In the end they must have all events. */
@@ -88,7 +88,7 @@ export class SimulatedWatchClient {
     }
   }
 
-  #addRange(): WatchedRange {
+  #randomRange(): WatchedRange {
     const { prng } = this.dependencies;
     const key = utf8(randomPick(prng, this.options.keys));
     const range = randomPick(prng, [
@@ -113,8 +113,8 @@ export class SimulatedWatchClient {
     const { time, prng, gateways } = this.dependencies;
     this.#epoch += 1;
     const epoch = this.#epoch;
-    this.#creates = [];
-    this.#leaving.clear();
+    this.#pendingCreates = [];
+    this.#cancelling.clear();
     const lost = (): void => {
       if (epoch !== this.#epoch) return;
       this.#stream = undefined;
@@ -127,7 +127,7 @@ export class SimulatedWatchClient {
     const write = (bytes: Uint8Array, followingBytes?: number): boolean => {
       if (epoch !== this.#epoch) throw new HistoryViolation("a stream sent a response after its end");
       const response = joiner.add(bytes, followingBytes);
-      if (response !== undefined) this.#take(etcdserverpb.WatchResponse.decode(response));
+      if (response !== undefined) this.#onResponse(etcdserverpb.WatchResponse.decode(response));
       if (this.#stopped || !randomChance(prng, this.options.slowChance)) return true;
       time.setTimer(randomInteger(prng, 1, 400), () => {
         if (epoch === this.#epoch) this.#stream?.drained();
@@ -151,7 +151,7 @@ export class SimulatedWatchClient {
     watched.watchId = undefined;
     watched.record = {
       client: this.options.number,
-      span: spanOf(range),
+      span: toKeySpan(range),
       prevKv,
       noPut,
       noDelete,
@@ -161,7 +161,7 @@ export class SimulatedWatchClient {
       isLast: false,
     };
     this.records.push(watched.record);
-    this.#creates.push(watched);
+    this.#pendingCreates.push(watched);
     this.#stream?.receive({
       kind: "create",
       range,
@@ -175,30 +175,30 @@ export class SimulatedWatchClient {
     });
   }
 
-  #act(): void {
+  #scheduleAction(): void {
     const { time, prng } = this.dependencies;
     time.setTimer(randomInteger(prng, 50, 1500), () => {
       if (this.#stopped) return;
-      this.#doSomething();
-      this.#act();
+      this.#performRandomAction();
+      this.#scheduleAction();
     });
   }
 
-  #doSomething(): void {
+  #performRandomAction(): void {
     const { prng } = this.dependencies;
     const stream = this.#stream;
     if (stream === undefined) return;
-    const what = randomPick(prng, ["progress", "progress", "change", "wrong", "leave"] as const);
-    if (what === "progress") return stream.receive({ kind: "progress" });
-    if (what === "leave") {
+    const action = randomPick(prng, ["progress", "progress", "change", "wrong", "leave"] as const);
+    if (action === "progress") return stream.receive({ kind: "progress" });
+    if (action === "leave") {
       if (!randomChance(prng, 0.2)) return;
       this.#epoch += 1;
       stream.end();
       this.#open();
       return;
     }
-    if (what === "wrong") {
-      this.#creates.push("refused");
+    if (action === "wrong") {
+      this.#pendingCreates.push("refused");
       const { range } = this.#watchedRanges[0]!;
       return stream.receive({
         kind: "create",
@@ -212,41 +212,41 @@ export class SimulatedWatchClient {
         startRevision: -1 as Revision,
       });
     }
-    const at = randomInteger(prng, 0, this.#watchedRanges.length - 1);
-    const left = this.#watchedRanges[at]!;
-    const { watchId } = left;
+    const index = randomInteger(prng, 0, this.#watchedRanges.length - 1);
+    const replaced = this.#watchedRanges[index]!;
+    const { watchId } = replaced;
     if (watchId === undefined) return;
-    this.#leaving.set(watchId, left);
+    this.#cancelling.set(watchId, replaced);
     stream.receive({ kind: "cancel", watchId });
-    this.#watchedRanges[at] = this.#addRange();
-    this.#create(this.#watchedRanges[at]);
+    this.#watchedRanges[index] = this.#randomRange();
+    this.#create(this.#watchedRanges[index]);
   }
 
-  #take(response: etcdserverpb.WatchResponse): void {
+  #onResponse(response: etcdserverpb.WatchResponse): void {
     this.#responses += 1;
     const watchId = signedId(response.watchId);
-    const revision = number(response.header?.revision);
-    if (response.created) return this.#created(watchId, revision, response.canceled);
-    if (response.events.length === 0 && !response.canceled) return this.#progress(watchId, revision);
-    const watched = this.#watchedRanges.find((one) => one.watchId === watchId) ?? this.#leaving.get(watchId);
+    const revision = toNumber(response.header?.revision);
+    if (response.created) return this.#onCreated(watchId, revision, response.canceled);
+    if (response.events.length === 0 && !response.canceled) return this.#onProgress(watchId, revision);
+    const watched = this.#watchedRanges.find((candidate) => candidate.watchId === watchId) ?? this.#cancelling.get(watchId);
     if (watched === undefined) throw new HistoryViolation(`a response for an unknown watcher: ${watchId}`);
     if (response.canceled) {
-      const compactRevision = number(response.compactRevision);
+      const compactRevision = toNumber(response.compactRevision);
       if (compactRevision === 0) {
-        if (!this.#leaving.delete(watchId))
+        if (!this.#cancelling.delete(watchId))
           throw new HistoryViolation(`watcher ${watchId} ended, but was not cancelled`);
         return;
       }
       watched.record!.compactRevision = compactRevision;
       watched.next = compactRevision;
-      if (!this.#leaving.has(watchId)) this.#create(watched);
+      if (!this.#cancelling.has(watchId)) this.#create(watched);
       return;
     }
-    for (const event of response.events) this.#event(watched, event);
+    for (const event of response.events) this.#onEvent(watched, event);
   }
 
-  #created(watchId: bigint, revision: number, canceled: boolean): void {
-    const create = this.#creates.shift();
+  #onCreated(watchId: bigint, revision: number, canceled: boolean): void {
+    const create = this.#pendingCreates.shift();
     if (create === undefined || (create === "refused") !== canceled)
       throw new HistoryViolation("create requests are answered in another order");
     if (create === "refused") return;
@@ -255,7 +255,7 @@ export class SimulatedWatchClient {
     if (create.next === 0) create.next = revision + 1;
   }
 
-  #progress(watchId: bigint, revision: number): void {
+  #onProgress(watchId: bigint, revision: number): void {
     for (const watched of this.#watchedRanges) {
       if (watchId !== -1n && watched.watchId !== watchId) continue;
       // A progress message for the whole stream only covers the watchers that existed when it was sent.
@@ -266,19 +266,19 @@ export class SimulatedWatchClient {
     }
   }
 
-  #event(watched: WatchedRange, event: mvccpb.Event.$Properties): void {
+  #onEvent(watched: WatchedRange, event: mvccpb.Event.$Properties): void {
     const seen = seenEventOf(event, this.#responses);
     watched.record!.events.push(seen);
     watched.next = seen.revision + 1;
   }
 }
 
-/** A range to the end can be written in two ways. */
-function spanOf({ key, rangeEnd }: KeyRange): KeySpan {
+/** Converts a range for the checker. It normalizes a range to the end of the keys, which can be written in two ways. */
+function toKeySpan({ key, rangeEnd }: KeyRange): KeySpan {
   if (rangeEnd === undefined) return { key: binaryString(key) };
   return { key: binaryString(key), rangeEnd: rangeEnd.length === 0 ? "\0" : binaryString(rangeEnd) };
 }
 
-function number(value: WireInt64 | null | undefined): number {
+function toNumber(value: WireInt64 | null | undefined): number {
   return saturatingNumber(value ?? 0);
 }

@@ -84,7 +84,7 @@ export class SimulatedWatchGateway {
     this.#running = undefined;
     const lost = [...this.#onCrash];
     this.#onCrash.clear();
-    for (const tell of lost) tell();
+    for (const notify of lost) notify();
     running?.api.close();
     running?.tracker.close();
   }

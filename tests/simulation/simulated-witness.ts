@@ -3,32 +3,29 @@ import { objectAddress, splitObjectAddress, type StoredObject } from "@quorate/w
 import { MemoryStore } from "../../libs/witness/testing/memory-store";
 import type { WitnessAccess } from "../../services/raft-node/src/witness/node-witness";
 
-/**
- * "slow": a request takes up to 12 s, which is longer than a member waits. "lossy": half of the responses are lost. "unmounted": the host
- * finds a directory of its own at the address.
- */
+/** The faults of a witness store. "slow": a request takes up to 12 s, which is longer than a member waits. "lossy": half of the responses are lost. "unmounted": the host finds a directory of its own at the address. */
 export const STORE_FAULTS = ["down", "slow", "lossy", "read-only", "unmounted"] as const;
 export type StoreFault = (typeof STORE_FAULTS)[number];
 
-/** Members begin with the first one. */
+/** The addresses of the witness stores. Members begin with the first one. */
 export const STORES = ["file:///one", "file:///other"] as const;
 
 /** One step of the simulation, after which the members' promises go on. */
 const REACTION_MS = 20;
 
-/** The stores of a witness, and each host's way to them. A request takes effect even if its sender has crashed meanwhile. */
+/** The stores of a witness, and each host's connection to them. A request takes effect even if its sender has crashed meanwhile. */
 export class SimulatedWitness {
-  /** By the name of a host. */
+  /** The current fault of the store, by the name of the host that sees it. */
   readonly faults = new Map<string, StoreFault>();
   /** Requests that have not reached a store yet. */
   underWay = 0;
-  /** The objects of each store, by its address. */
+  /** The witness keys of each store, by its address. */
   readonly #stores = new Map<string, Map<string, StoredObject>>();
-  /** The first claim of each object, also of deleted ones. */
+  /** The first claim of each witness key, also of deleted ones. */
   readonly #claims = new Map<string, readonly bigint[]>();
   /** What lies below the mount points, by host and address. */
   readonly #ownDirectories = new Map<string, Map<string, StoredObject>>();
-  #names = 0;
+  #keyCount = 0;
   #lastAnswerAt = -Infinity;
 
   constructor(
@@ -36,31 +33,31 @@ export class SimulatedWitness {
     private readonly prng: Prng,
   ) {}
 
-  /** The addresses of all objects that exist. */
+  /** The addresses of all witness keys that exist. */
   get objects(): string[] {
     return [...this.#stores].flatMap(([address, objects]) =>
       [...objects.keys()].map((name) => objectAddress(address, name)),
     );
   }
 
-  claimOf(object: string): readonly bigint[] | undefined {
-    return this.#claims.get(object);
+  claimOf(witnessKey: string): readonly bigint[] | undefined {
+    return this.#claims.get(witnessKey);
   }
 
-  /** Whether either half could claim this object. A request that is under way may be a claim. */
-  isOpen(object: string | undefined): boolean {
-    if (object === undefined || this.underWay > 0) return false;
-    const { store, name } = splitObjectAddress(object);
+  /** Whether either half could claim this witness key. A request in flight may be a claim. */
+  isOpen(witnessKey: string | undefined): boolean {
+    if (witnessKey === undefined || this.underWay > 0) return false;
+    const { store, name } = splitObjectAddress(witnessKey);
     return this.#stores.get(store)?.get(name)?.kind === "open";
   }
 
-  /** A claim is a read and then a swap. So one may still come while a response is under way, or its member has not run since. */
+  /** Whether a claim may still come. A claim is a read and then a compare-and-swap, so one may follow while a response is in flight, or its member has not run since. */
   get awaitsAnswers(): boolean {
     return this.time.now() <= this.#lastAnswerAt + REACTION_MS;
   }
 
-  isOnOwnDisk(object: string): boolean {
-    const { name } = splitObjectAddress(object);
+  isOnOwnDisk(witnessKey: string): boolean {
+    const { name } = splitObjectAddress(witnessKey);
     return [...this.#ownDirectories.values()].some((objects) => objects.has(name));
   }
 
@@ -70,20 +67,20 @@ export class SimulatedWitness {
 
   accessOf(host: string): WitnessAccess {
     return {
-      drawName: () => `${(this.#names += 1)}`,
+      drawName: () => `${(this.#keyCount += 1)}`,
       open: async (address) => {
         const [shared, own] = [
-          objectsIn(this.#stores, address),
-          objectsIn(this.#ownDirectories, `${host} ${address}`),
+          getOrCreateStore(this.#stores, address),
+          getOrCreateStore(this.#ownDirectories, `${host} ${address}`),
         ].map(
           (objects) =>
             new MemoryStore(objects, (effect, isRead) => {
-              const noting = () => {
+              const recordingEffect = () => {
                 const result = effect();
-                this.#noteClaims(address, objects);
+                this.#recordClaims(address, objects);
                 return result;
               };
-              return this.#request(this.faults.get(host), isRead === true, noting);
+              return this.#request(this.faults.get(host), isRead === true, recordingEffect);
             }),
         );
         const mounted = (): MemoryStore => (this.faults.get(host) === "unmounted" ? own! : shared!);
@@ -93,25 +90,25 @@ export class SimulatedWitness {
   }
 
   #request<T>(fault: StoreFault | undefined, isRead: boolean, effect: () => T): Promise<T> {
-    const travel = (arrive: () => void): void => {
+    const transmit = (arrive: () => void): void => {
       const delayMs = randomInteger(this.prng, 1, fault === "slow" ? 6000 : 10);
       this.#lastAnswerAt = Math.max(this.#lastAnswerAt, this.time.now() + delayMs);
       this.time.setTimer(delayMs, arrive);
     };
     this.underWay += 1;
     return new Promise((resolve, reject) =>
-      travel(() => {
+      transmit(() => {
         this.underWay -= 1;
         if (fault === "down") return reject(new Error("the store is down"));
         if (fault === "read-only" && !isRead) return reject(new Error("the store is read-only"));
         const result = effect();
         const isLost = fault === "lossy" && randomChance(this.prng, 0.5);
-        travel(() => (isLost ? reject(new Error("the answer is lost")) : resolve(result)));
+        transmit(() => (isLost ? reject(new Error("the answer is lost")) : resolve(result)));
       }),
     );
   }
 
-  #noteClaims(address: string, objects: ReadonlyMap<string, StoredObject>): void {
+  #recordClaims(address: string, objects: ReadonlyMap<string, StoredObject>): void {
     for (const [name, stored] of objects) {
       if (stored.kind !== "claimed") continue;
       const object = objectAddress(address, name);
@@ -120,6 +117,6 @@ export class SimulatedWitness {
   }
 }
 
-function objectsIn(stores: Map<string, Map<string, StoredObject>>, key: string): Map<string, StoredObject> {
+function getOrCreateStore(stores: Map<string, Map<string, StoredObject>>, key: string): Map<string, StoredObject> {
   return stores.get(key) ?? stores.set(key, new Map()).get(key)!;
 }

@@ -48,6 +48,6 @@ export interface SimulationReport {
   readonly marks: readonly Mark[];
   /** The simulated time in milliseconds. */
   readonly virtualMs: number;
-  /** A hash of all applied entries and answers. The same seed gives the same hash. */
+  /** A hash of all applied entries and responses. The same seed gives the same hash. */
   readonly traceHash: number;
 }

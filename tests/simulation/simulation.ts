@@ -35,8 +35,8 @@ import { streamOf } from "./streams";
 import { WitnessChecker } from "./witness-checker";
 
 const FAULTS_MS = { usual: 12_000, witness: 24_000 };
-/** A leader waits a minute at most before it renews the witness or tests a store again, and a slow test may take as long. */
-const RESERVE_MS = 130_000;
+/** The time within which the witness must give fault tolerance again. A leader waits a minute at most before it renews the witness or tests a store again, and a slow test may take as long. */
+const FAULT_TOLERANCE_RETURN_MS = 130_000;
 /** The time for the cluster to work again after all faults have ended. */
 const RECOVERY_MS = 15_000;
 /** The time for members to become equal after the last write. */
@@ -44,8 +44,8 @@ const AGREEMENT_MS = 40_000;
 /** At the end, the members are upgraded to this version one after the other. */
 const UPGRADE_EVERY_MS = 400;
 /** The number of messages that are kept to be replayed late. */
-const SENT_KEPT = 5000;
-/** Counted in steps and not in time, so that a seed gives the same result everywhere. Takes some seconds. */
+const REPLAY_BUFFER_MESSAGES = 5000;
+/** The limit of the linearizability search, which takes some seconds. It is counted in steps and not in time, so that a seed gives the same result everywhere. */
 const SEARCH_STEPS_MAX = 300_000;
 
 /** A part of a run, which yields after each step of the time. */
@@ -57,12 +57,12 @@ type Steps = Generator<undefined, void>;
  * report.
  */
 export class Simulation {
-  /** The external events: drawn from the seed, or given. */
+  /** The external events: generated from the seed, or given. */
   readonly schedule: Schedule;
   readonly #time = new VirtualTime();
   readonly #options: SeedOptions;
   readonly #prng: Prng;
-  readonly #marks = new Marks();
+  readonly #rareStates = new Marks();
   readonly #observer: ClusterObserver;
   readonly #participants: Participants;
   readonly #nemesis: Nemesis;
@@ -84,36 +84,36 @@ export class Simulation {
     const { founders, hasWitness, losesLogs } = this.#options;
     this.#faultsMs = hasWitness ? FAULTS_MS.witness : FAULTS_MS.usual;
     const stores = new SimulatedWitness(time, streamOf(seed, "stores"));
-    this.#witness = new WitnessChecker(founders, stores, this.#marks);
+    this.#witness = new WitnessChecker(founders, stores, this.#rareStates);
     const commits = new CommitChecker(
       founders,
       (id) => this.#participants.members.find((member) => member.id === id),
-      (object) => stores.claimOf(object),
+      (witnessKey) => stores.claimOf(witnessKey),
     );
     const now = (): number => time.now();
     const quorums = new QuorumChecker({ now, subjects: SUBJECTS, commits });
     this.#observer = new ClusterObserver(now, commits, quorums, (key) => {
-      this.#marks.sometimes("a write used the margin beyond the quota");
+      this.#rareStates.sometimes("a write used the margin beyond the quota");
       return this.#options.listsUseMargin && LISTS.includes(key);
     });
     const network = new MemoryNetwork(
-      { sentKept: SENT_KEPT, ...directOptions(direct) },
+      { sentKept: REPLAY_BUFFER_MESSAGES, ...directOptions(direct) },
       { clock: time, scheduler: time, prng: streamOf(seed, "network") },
     );
     network.faults.setEverywhere(directFaults(direct));
     const participants = new Participants(seed, this.#options, {
       time,
       network,
-      marks: this.#marks,
+      marks: this.#rareStates,
       stores,
       applied: (member, position, events) => {
         this.#observer.applied(member, position, events);
         if (hasWitness) this.#witness.applied(member, position.index, this.#participants.members);
       },
-      voted: (...what) => commits.votes(...what),
-      committed: (...what) => {
-        commits.committed(...what);
-        quorums.committed(...what);
+      voted: (...args) => commits.votes(...args),
+      committed: (...args) => {
+        commits.committed(...args);
+        quorums.committed(...args);
       },
       spaceAlarm: (index) => this.#spaceAlarms.add(index),
       quorums,
@@ -126,7 +126,7 @@ export class Simulation {
         ...this.#options,
         voters: participants.founders.length,
         endMs: this.#faultsMs,
-        callers: hasWitness ? fewOf([...callers.keys()], streamOf(seed, "callers")) : [...callers.keys()],
+        callers: hasWitness ? pickFewCallers([...callers.keys()], streamOf(seed, "callers")) : [...callers.keys()],
       });
     const cuts = new Cuts(network.faults);
     this.#nemesis = new Nemesis(this.schedule, {
@@ -134,7 +134,7 @@ export class Simulation {
       network,
       brokers: new SimulatedBrokers(participants.names, { time, network, cuts }),
       cuts,
-      marks: this.#marks,
+      marks: this.#rareStates,
       members: participants.members,
       configuration: () => this.#witness.configuration,
       stores,
@@ -153,7 +153,7 @@ export class Simulation {
     // A member talks to the stores of a witness by promises, which go on only between the steps.
     for (const steps = this.#steps(); steps.next().done !== true;)
       if (this.#options.hasWitness) await setImmediate();
-    return this.#judge();
+    return this.#checkHistories();
   }
 
   *#steps(): Steps {
@@ -169,9 +169,9 @@ export class Simulation {
     yield* this.#recover();
     yield* this.#outlastLateHeartbeats();
     const lost = this.#options.hasWitness ? yield* this.#loseHalf() : [];
-    yield* this.#serveAgain();
+    yield* this.#checkLiveness();
     for (const member of lost) member.start();
-    yield* this.#agree();
+    yield* this.#checkConvergence();
     for (const client of watchClients) client.finish();
   }
 
@@ -191,8 +191,8 @@ export class Simulation {
     for (const member of members) member.calm();
     for (const process of [...members.filter(({ started }) => started), ...watching])
       if (!process.running) process.start();
-    for (const [at, member] of members.entries())
-      this.#time.setTimer(at * UPGRADE_EVERY_MS, () => member.upgrade());
+    for (const [index, member] of members.entries())
+      this.#time.setTimer(index * UPGRADE_EVERY_MS, () => member.upgrade());
     for (const client of watchClients) client.settle();
     yield* this.#advance(RECOVERY_MS / 3);
     for (const caller of writers) caller.stop();
@@ -214,29 +214,29 @@ export class Simulation {
       yield* this.#advance(RECOVERY_MS / 15);
   }
 
-  /** Checks that the reserve comes back by itself. Then half of the voters lose power, and the others must serve. */
+  /** Checks that the fault tolerance comes back by itself. Then half of the voters lose power, and the others must serve. */
   *#loseHalf(): Generator<undefined, readonly SimulatedMember[]> {
     const { members } = this.#participants;
-    const needsNoObject = ({ id, node, state }: SimulatedMember): boolean => {
+    const needsNoWitnessKey = ({ id, node, state }: SimulatedMember): boolean => {
       if (node?.status().leader !== id) return false;
       const { witness, configuration } = state!.stateMachine.membership;
       return witness?.address === "" || configuration.incoming.length % 2 === 1;
     };
-    const endMs = this.#time.now() + RESERVE_MS;
+    const endMs = this.#time.now() + FAULT_TOLERANCE_RETURN_MS;
     while (!(this.#witness.isProtected(members) && areLevel(members)) || this.#witness.mayBeClaimedLate) {
-      if (members.some(needsNoObject)) return [];
+      if (members.some(needsNoWitnessKey)) return [];
       if (this.#time.now() > endMs) throw new HistoryViolation("the witness gives no reserve again");
       yield* this.#advance(100);
     }
     const half = halfOf({ members, configuration: () => this.#witness.configuration }, this.seed);
     for (const member of half) member.crash(true);
-    this.#marks.sometimes("a half served alone in the end");
+    this.#rareStates.sometimes("a half served alone in the end");
     yield* this.#advance(RECOVERY_MS / 3);
     return half;
   }
 
   /** Checks liveness: without faults, every key can be read and written within the recovery time. */
-  *#serveAgain(): Steps {
+  *#checkLiveness(): Steps {
     const { clients, keys } = this.#participants;
     const [client] = clients;
     let served = 0;
@@ -264,7 +264,7 @@ export class Simulation {
     if (revision > 0) gateway.write({ kind: "compact", bytes }, () => undefined);
   }
 
-  *#agree(): Steps {
+  *#checkConvergence(): Steps {
     const { members, disarmer } = this.#participants;
     this.#isOver = true;
     disarmer.stop();
@@ -279,7 +279,7 @@ export class Simulation {
   }
 
   /** Checks that the recorded histories were possible. */
-  #judge(): SimulationReport {
+  #checkHistories(): SimulationReport {
     const { members, clients, listClients, holders, watchClients, writers } = this.#participants;
     const { revisionTimes, leadersSeenAt, compactRevision, events } = this.#observer;
     const operations = writers.flatMap((caller) => caller.operations);
@@ -294,15 +294,15 @@ export class Simulation {
       (compactRevision + revision) >> 1,
       revision,
     ]);
-    const searched = isSearched(clients.flatMap((client) => client.operations));
+    const searched = tryCheckLinearizable(clients.flatMap((client) => client.operations));
     const { elements } = checkListAppend(listClients.flatMap((client) => client.operations));
     const leases = holders.flatMap((holder) => holder.leases);
-    const facts = checkLeases(leases, log, (revision) => revisionTimes[revision]!);
+    const leaseCounts = checkLeases(leases, log, (revision) => revisionTimes[revision]!);
     const records = watchClients.flatMap((client) => client.records);
     checkWatches(records, log, compactRevision);
     const watchesResumed = watchClients.reduce((sum, { resumed }) => sum + resumed, 0);
-    markHistory(this.#marks, { operations, log, watches: records, watchesResumed, leadersSeenAt });
-    return { ...this.#report(operations, facts, records), searched, listElements: elements, watchesResumed };
+    markHistory(this.#rareStates, { operations, log, watches: records, watchesResumed, leadersSeenAt });
+    return { ...this.#report(operations, leaseCounts, records), searched, listElements: elements, watchesResumed };
   }
 
   #report(
@@ -345,7 +345,7 @@ export class Simulation {
       watchEvents: records.reduce((sum, { events }) => sum + events.length, 0),
       watchProgress: records.reduce((sum, { progress }) => sum + progress.length, 0),
       watchesCompacted: records.filter(({ compactRevision }) => compactRevision !== undefined).length,
-      marks: this.#marks.reached,
+      marks: this.#rareStates.reached,
       virtualMs: this.#time.now(),
       traceHash: this.#observer.traceHash,
     };
@@ -353,12 +353,17 @@ export class Simulation {
 }
 
 /** Keeps one client at each gateway, and some other callers. Calls take most of the time of a seed. */
-function fewOf(callers: readonly string[], prng: Prng): string[] {
-  return callers.filter((_, at) => at < 2 || randomChance(prng, 0.1));
+function pickFewCallers(callers: readonly string[], prng: Prng): string[] {
+  return callers.filter((_, index) => index < 2 || randomChance(prng, 0.1));
 }
 
-/** @returns False if the search was too long. @throws {HistoryViolation} */
-function isSearched(operations: readonly Operation[]): boolean {
+/**
+ * Checks that the operations are linearizable.
+ *
+ * @returns False if the search was too long to finish.
+ * @throws {HistoryViolation}
+ */
+function tryCheckLinearizable(operations: readonly Operation[]): boolean {
   try {
     checkLinearizable(operations, [], { ...SEARCH_LIMITS, timeMsMax: Infinity, stepsMax: SEARCH_STEPS_MAX });
     return true;

@@ -5,7 +5,7 @@ import { encodeMembershipOrder } from "@quorate/wire";
 import { HealingCluster } from "./healing-cluster";
 
 const SITES = { n: ["n1", "n2", "n3"], s: ["s1", "s2", "s3"] };
-const SEEDS = Array.from({ length: Number(process.env["SWITCH_SEEDS"] ?? 8) }, (_, at) => at + 1);
+const SEEDS = Array.from({ length: Number(process.env["SWITCH_SEEDS"] ?? 8) }, (_, index) => index + 1);
 
 async function twoSites(seed: number) {
   const placementOf = (name: string) => ({

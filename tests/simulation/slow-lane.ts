@@ -20,7 +20,7 @@ export class SlowLane<M> implements ActorRef<M> {
   /** True while its disk doesn't answer. */
   #hung = false;
   /** The messages of a turn that waits for the disk. */
-  #held: readonly M[] | undefined;
+  #blockedMessages: readonly M[] | undefined;
 
   constructor(
     private readonly speed: LaneSpeed,
@@ -53,10 +53,10 @@ export class SlowLane<M> implements ActorRef<M> {
 
   release(): void {
     this.#hung = false;
-    const held = this.#held;
-    if (held === undefined) return;
-    this.#held = undefined;
-    this.dependencies.clock.setTimer(0, () => this.#turn(held));
+    const blocked = this.#blockedMessages;
+    if (blocked === undefined) return;
+    this.#blockedMessages = undefined;
+    this.dependencies.clock.setTimer(0, () => this.#turn(blocked));
   }
 
   #begin(): void {
@@ -69,7 +69,7 @@ export class SlowLane<M> implements ActorRef<M> {
   #turn(messages: readonly M[]): void {
     if (this.#dead) return;
     if (this.#hung) {
-      this.#held = messages;
+      this.#blockedMessages = messages;
       return;
     }
     try {
@@ -85,8 +85,8 @@ export class SlowLane<M> implements ActorRef<M> {
 
   #turnMs(): number {
     const { turnMsMax, stallChance, stallMsMax } = this.speed;
-    const { prng, isCalm } = this.dependencies;
-    if (stallChance > 0 && !isCalm() && randomChance(prng, stallChance))
+    const { prng, isCalm: haveStallsEnded } = this.dependencies;
+    if (stallChance > 0 && !haveStallsEnded() && randomChance(prng, stallChance))
       return randomInteger(prng, 1, stallMsMax);
     return randomInteger(prng, 0, turnMsMax * 1000) / 1000;
   }

@@ -10,10 +10,7 @@ import type { SimulatedMemberOptions } from "./simulated-member-options";
 
 const IDS = [11n, 12n, 13n] as MemberId[];
 
-/**
- * Three members and a gateway, for tests that corruption one member on purpose. If corruption is found in a member, it ends
- * like a real process.
- */
+/** Three members and a gateway, for tests that corrupt one member on purpose. If corruption is found in a member, it ends like a real process. */
 export class SmallCluster {
   readonly time = new VirtualTime();
   readonly network: MemoryNetwork;
@@ -23,21 +20,21 @@ export class SmallCluster {
   readonly gateway: SimulatedGateway;
   #puts = 0;
 
-  /** @param each Further options for the first member, the second, and the third. */
+  /** @param perMember Further options for the first member, the second, and the third. */
   constructor(
     seed: number,
     options: Partial<SimulatedMemberOptions> = {},
-    each: readonly Partial<SimulatedMemberOptions>[] = [],
+    perMember: readonly Partial<SimulatedMemberOptions>[] = [],
   ) {
     const { time, subjects } = this;
     const prng = seededPrng(seed);
     const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng });
     this.network = network;
     this.members = (options.configuration?.incoming ?? IDS).map(
-      (memberId, at) =>
+      (memberId, index) =>
         new SimulatedMember(
           {
-            name: `n${at + 1}`,
+            name: `n${index + 1}`,
             memberId,
             clusterId: 0xc1n,
             configuration: { incoming: IDS, outgoing: [], learners: [] },
@@ -53,7 +50,7 @@ export class SmallCluster {
             mixesBuilds: false,
             strictAnchor: false,
             ...options,
-            ...each[at],
+            ...perMember[index],
           },
           {
             time,
@@ -84,7 +81,7 @@ export class SmallCluster {
   /** @returns The number of acknowledged writes, sent one after the other. */
   async write(count: number, key: Uint8Array): Promise<number> {
     let acknowledged = 0;
-    for (let at = 0; at < count; at += 1) {
+    for (let index = 0; index < count; index += 1) {
       const bytes = etcdserverpb.PutRequest.encode({ key, value: utf8(`${(this.#puts += 1)}`) }).finish();
       this.gateway.write(
         { kind: "put", bytes },
@@ -109,8 +106,8 @@ export class SmallCluster {
   /** Writes new keys without waiting in between. @returns The keys that are acknowledged so far. */
   writeMany(prefix: string, count: number): ReadonlySet<string> {
     const acknowledged = new Set<string>();
-    for (let at = 0; at < count; at += 1) {
-      const key = `${prefix}${at}`;
+    for (let index = 0; index < count; index += 1) {
+      const key = `${prefix}${index}`;
       const bytes = etcdserverpb.PutRequest.encode({ key: utf8(key), value: utf8("v") }).finish();
       this.gateway.write({ kind: "put", bytes }, (outcome) => {
         if (outcome.kind === "ok") acknowledged.add(key);

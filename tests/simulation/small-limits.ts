@@ -22,10 +22,7 @@ export interface SmallLimits {
 
 const STREAM = 0x5ea1;
 
-/**
- * Draws the limits for one seed, independently of its other draws. Each limit is small in some seeds, and as in
- * production in others.
- */
+/** Picks the limits for one seed, from a random stream of their own. Each limit is small in some seeds, and as in production in others. */
 export function limitsOf(seed: number): SmallLimits {
   const prng = seededPrng(seed * 0x1_0000 + STREAM);
   const { inflightMessagesMax, inflightBytesMax, appendBytesMax, applyBytesMax } = RAFT_DEFAULTS;
@@ -52,7 +49,7 @@ export function limitsOf(seed: number): SmallLimits {
   };
 }
 
-/** As in production. */
+/** The limits of production. */
 export const LARGE_LIMITS: SmallLimits = {
   raft: RAFT_DEFAULTS,
   applyBacklogMax: 5000,

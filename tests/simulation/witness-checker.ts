@@ -9,17 +9,14 @@ interface VoterSet {
   readonly object: string | undefined;
 }
 
-/**
- * Checks the rules of `docs/internals/witness.md` from outside the members. A broken rule loses data only if a cut and a claim follow
- * within milliseconds, and few seeds have that.
- */
+/** Checks the rules of `docs/internals/witness.md` from outside the members. A broken rule loses data only if a partition and a claim follow within milliseconds, and few seeds have that. */
 export class WitnessChecker {
-  /** The newest one that a member has applied. */
+  /** The newest configuration that any member has applied. */
   #configuration: Configuration;
   #appliedIndex = 0;
-  /** The entry that has brought the sets of that configuration. */
+  /** The index of the entry that has introduced the voter sets of that configuration. */
   #changeIndex = 0;
-  readonly #usedObjects = new Set<string>();
+  readonly #usedWitnessKeys = new Set<string>();
 
   constructor(
     founders: Configuration,
@@ -38,34 +35,34 @@ export class WitnessChecker {
     const { founded, configuration } = member.state!.stateMachine.membership;
     if (index <= this.#appliedIndex || !founded) return;
     this.#appliedIndex = index;
-    const before = setsOf(this.#configuration);
-    const after = setsOf(configuration);
+    const before = toVoterSets(this.#configuration);
+    const after = toVoterSets(configuration);
     this.#configuration = configuration;
-    const added = after.filter((set) => !before.some((old) => isSame(old, set)));
+    const added = after.filter((set) => !before.some((old) => isSameVoterSet(old, set)));
     if (added.length === 0 && before.length === after.length) return;
     this.#changeIndex = member.lastChangeUpTo(index);
     if (!this.#startsWithChange(member))
       throw new HistoryViolation(`${member.name} applies the change at ${index}, but would start without it`);
-    const holds = (id: bigint): boolean =>
-      members.some((one) => one.id === id && one.logEnd.index >= this.#changeIndex);
-    if (!before.every((set) => this.#isQuorum(set, holds)))
+    const hasChange = (id: bigint): boolean =>
+      members.some((candidate) => candidate.id === id && candidate.logEnd.index >= this.#changeIndex);
+    if (!before.every((set) => this.#isQuorum(set, hasChange)))
       throw new HistoryViolation(`the change at ${index} is applied without a quorum of each set of voters`);
     if (added.length === after.length && [...before, ...after].some(({ object }) => object !== undefined))
       throw new HistoryViolation(`the change at ${index} keeps no set of voters with its object`);
     for (const { voters, object } of added) {
       if (object === undefined) continue;
-      if (voters.length % 2 === 1 || this.#usedObjects.has(object))
+      if (voters.length % 2 === 1 || this.#usedWitnessKeys.has(object))
         throw new HistoryViolation(`the change at ${index} gives ${object} to voters that must not have it`);
       const isRenewal = before.some((old) => old.object?.split("#")[0] === object.split("#")[0]);
       if (isRenewal && this.stores.isOnOwnDisk(object))
         throw new HistoryViolation(`the change at ${index} moves the witness to the disk of one member`);
-      this.#usedObjects.add(object);
+      this.#usedWitnessKeys.add(object);
     }
   }
 
   /** Called repeatedly. @throws {HistoryViolation} */
   check(members: readonly SimulatedMember[]): void {
-    const sets = setsOf(this.#configuration);
+    const sets = toVoterSets(this.#configuration);
     const claimed = sets.filter((set) => this.#isClaimed(set));
     if (claimed.length > 0) this.marks.sometimes("a half claimed the witness");
     if (claimed.length > 1) this.marks.sometimes("both objects of a joint configuration were claimed");
@@ -73,7 +70,7 @@ export class WitnessChecker {
       this.marks.sometimes("the witness was claimed while a member was in repair");
     const { incoming } = this.#configuration;
     const behind = members.find(
-      (one) => incoming.includes(one.id) && one.counts.losses === 0 && !this.#startsWithChange(one),
+      (member) => incoming.includes(member.id) && member.counts.losses === 0 && !this.#startsWithChange(member),
     );
     if (behind !== undefined && this.#isReportedOpen(members))
       throw new HistoryViolation(
@@ -119,13 +116,13 @@ export class WitnessChecker {
   }
 }
 
-function setsOf({ incoming, incomingObject, outgoing, outgoingObject }: Configuration): VoterSet[] {
+function toVoterSets({ incoming, incomingObject, outgoing, outgoingObject }: Configuration): VoterSet[] {
   return [
     { voters: outgoing, object: outgoingObject },
     { voters: incoming, object: incomingObject },
   ].filter(({ voters }) => voters.length > 0);
 }
 
-function isSame(one: VoterSet, other: VoterSet): boolean {
-  return one.object === other.object && one.voters.join() === other.voters.join();
+function isSameVoterSet(set: VoterSet, other: VoterSet): boolean {
+  return set.object === other.object && set.voters.join() === other.voters.join();
 }

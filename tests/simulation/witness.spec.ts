@@ -7,9 +7,9 @@ import { STORE_FAULTS, STORES } from "./simulated-witness";
 
 const [STORE, OTHER_STORE] = STORES;
 const FIRST_SEED = Number(process.env["QUORATE_SEED"] ?? 1);
-const SEEDS = Array.from({ length: Number(process.env["QUORATE_SEEDS"] ?? 8) }, (_, at) => FIRST_SEED + at);
+const SEEDS = Array.from({ length: Number(process.env["QUORATE_SEEDS"] ?? 8) }, (_, index) => FIRST_SEED + index);
 
-const factsOf = ({ member }: HealingHost) => member?.node?.witness.facts;
+const witnessReport = ({ member }: HealingHost) => member?.node?.witness.facts;
 const followerOf = (cluster: HealingCluster): HealingHost =>
   cluster.voters.find((host) => host !== cluster.leader)!;
 
@@ -17,20 +17,24 @@ function untilProtected(cluster: HealingCluster): Promise<void> {
   return cluster.until("an open object that all voters know", () => {
     const object = cluster.membership?.configuration.incomingObject;
     const isOpen = cluster.hosts
-      .map(factsOf)
-      .every((facts) => facts?.state === "open" && facts.object === object);
+      .map(witnessReport)
+      .every((report) => report?.state === "open" && report.object === object);
     return cluster.isWhole && cluster.leader !== undefined && isOpen && cluster.witness.isOpen(object);
   });
 }
 
-async function started(seed: number, voters = 2): Promise<HealingCluster> {
+async function startCluster(seed: number, voters = 2): Promise<HealingCluster> {
   const cluster = new HealingCluster({ seed, voters, witness: STORE });
   await untilProtected(cluster);
   return cluster;
 }
 
-/** @returns Holds the reason of a refusal, or an empty text, once the leader has decided. */
-function order(cluster: HealingCluster, address: string): { answer?: string } {
+/**
+ * Sends a request to move the witness to `address`.
+ *
+ * @returns An object that gets the reason of a refusal, or an empty text, once the leader has decided.
+ */
+function requestWitnessAddress(cluster: HealingCluster, address: string): { answer?: string } {
   const outcome: { answer?: string } = {};
   const payload = encodeMembershipOrder({ order: { kind: "witness", address }, skipHealthCheck: false });
   const subject = cluster.subjects.node(cluster.leader!.member!.id, "membership");
@@ -44,8 +48,8 @@ function order(cluster: HealingCluster, address: string): { answer?: string } {
   return outcome;
 }
 
-async function answerTo(cluster: HealingCluster, address: string): Promise<string | undefined> {
-  const outcome = order(cluster, address);
+async function setWitnessAddress(cluster: HealingCluster, address: string): Promise<string | undefined> {
+  const outcome = requestWitnessAddress(cluster, address);
   await cluster.until("the leader's answer", () => outcome.answer !== undefined);
   return outcome.answer;
 }
@@ -70,19 +74,21 @@ async function storm(cluster: HealingCluster): Promise<void> {
     () => randomPick(prng, hosts).member?.hang(randomPick(prng, ["log", "state"] as const)),
     () => void randomPick(prng, hosts).member?.node?.prepareStop(2000),
     () => {
-      const [side, cut] = [some(), randomPick(prng, ["cut", "cutOneWay"] as const)];
-      for (const one of side)
-        for (const other of hosts) if (!side.includes(other)) network.faults[cut](one.name, other.name);
+      const side = some();
+      const cut = randomPick(prng, ["cut", "cutOneWay"] as const);
+      for (const host of side)
+        for (const other of hosts) if (!side.includes(other)) network.faults[cut](host.name, other.name);
     },
     () => network.faults.clear(),
     () => some().forEach(({ name }) => witness.faults.set(name, randomPick(prng, STORE_FAULTS))),
     () => witness.faults.clear(),
     () => randomChance(prng, 0.3) && witness.empty(),
-    () => cluster.leader && order(cluster, randomPick(prng, [STORE, OTHER_STORE])),
+    () => cluster.leader && requestWitnessAddress(cluster, randomPick(prng, [STORE, OTHER_STORE])),
   ];
   for (let left = randomInteger(prng, 3, 14); left > 0; left -= 1) {
     randomPick(prng, faults)();
-    const [{ membership }, isAimed] = [cluster, randomChance(prng, 0.5)];
+    const { membership } = cluster;
+    const isAimed = randomChance(prng, 0.5);
     const isHit = (): boolean => isAimed && cluster.membership !== membership;
     for (let steps = randomPick(prng, [1, 20, 80, 160]); steps > 0 && !isHit(); steps -= 1) {
       if (steps % 8 === 0) cluster.read();
@@ -102,7 +108,7 @@ describe("a simulated cluster with a witness", () => {
   it.each(SEEDS)(
     "loses nothing in storms of faults, and replaces a half that has lost its disks (seed %i)",
     async (seed) => {
-      const cluster = await started(seed, seed % 4 === 0 ? 4 : 2);
+      const cluster = await startCluster(seed, seed % 4 === 0 ? 4 : 2);
       const { prng, hosts } = cluster;
       for (let round = 0; round < 2; round += 1) {
         await storm(cluster);
@@ -127,7 +133,7 @@ describe("a simulated cluster with a witness", () => {
     ["follower", 2000],
     ["leader", 2000],
   ])("goes on after the death of its %s within %i ms, and takes it back", async (role, pauseMsMax) => {
-    const cluster = await started(1);
+    const cluster = await startCluster(1);
     const victim = role === "leader" ? cluster.leader! : followerOf(cluster);
     victim.crash();
     expect(await cluster.timeToWrite()).toBeLessThan(pauseMsMax);
@@ -142,18 +148,18 @@ describe("a simulated cluster with a witness", () => {
   });
 
   it("leaves the witness to the other member if its leader has no broker", async () => {
-    const cluster = await started(1);
+    const cluster = await startCluster(1);
     const other = followerOf(cluster);
     cluster.network.disconnect(cluster.leader!.name);
     await cluster.pass(3000);
-    expect([cluster.leader?.name, factsOf(other)?.state]).toEqual([other.name, "claimed"]);
+    expect([cluster.leader?.name, witnessReport(other)?.state]).toEqual([other.name, "claimed"]);
     cluster.network.heal();
     await untilProtected(cluster);
     await cluster.expectNothingLost();
   });
 
   it("lets the other member wait if the one that has served alone dies too", async () => {
-    const cluster = await started(2);
+    const cluster = await startCluster(2);
     const [first, second] = [followerOf(cluster), cluster.leader!];
     first.crash();
     await cluster.timeToWrite();
@@ -161,7 +167,7 @@ describe("a simulated cluster with a witness", () => {
     first.start();
     await cluster.pass(20_000);
     expect(cluster.leader).toBeUndefined();
-    expect(factsOf(first)).toMatchObject({ state: "claimed" });
+    expect(witnessReport(first)).toMatchObject({ state: "claimed" });
     second.start();
     await untilProtected(cluster);
     await cluster.expectNothingLost();
@@ -185,11 +191,11 @@ describe("a simulated cluster with a witness", () => {
   });
 
   it("serves on while the store is down, and says so", async () => {
-    const cluster = await started(3);
+    const cluster = await startCluster(3);
     for (const { name } of cluster.hosts) cluster.witness.faults.set(name, "down");
     await cluster.pass(11_000);
     expect(await cluster.timeToWrite()).toBeLessThan(100);
-    expect(factsOf(cluster.leader!)).toMatchObject({ state: "unknown", failure: "the store is down" });
+    expect(witnessReport(cluster.leader!)).toMatchObject({ state: "unknown", failure: "the store is down" });
   });
 
   it.each([
@@ -200,14 +206,14 @@ describe("a simulated cluster with a witness", () => {
   ] as const)(
     "reports no reserve at all voters while the store is %s at the %s, and keeps its object",
     async (fault, role, why) => {
-      const cluster = await started(3);
+      const cluster = await startCluster(3);
       const { configuration } = cluster.membership!;
       const [victim, other] =
         role === "leader" ? [cluster.leader!, followerOf(cluster)] : [followerOf(cluster), cluster.leader!];
       cluster.witness.faults.set(victim.name, fault);
       await cluster.pass(15_000);
-      expect(factsOf(victim)?.state).not.toBe("open");
-      expect(factsOf(other)).toMatchObject({
+      expect(witnessReport(victim)?.state).not.toBe("open");
+      expect(witnessReport(other)).toMatchObject({
         state: "unknown",
         failure: expect.stringMatching(why) as string,
       });
@@ -226,7 +232,7 @@ describe("a simulated cluster with a witness", () => {
   ])(
     "leaves the witness open if its %s is told to stop, and the other voter %i ms later",
     async (role, laterMs) => {
-      const cluster = await started(3);
+      const cluster = await startCluster(3);
       const both = [cluster.leader!, followerOf(cluster)];
       let stopped = 0;
       for (const host of role === "leader" ? both : both.toReversed()) {
@@ -242,7 +248,7 @@ describe("a simulated cluster with a witness", () => {
   it.each([2, 4])(
     "of %i voters pauses no write for an election timeout while half after half restarts",
     async (voters) => {
-      const cluster = await started(4, voters);
+      const cluster = await startCluster(4, voters);
       const halves = [cluster.hosts.slice(0, voters / 2), cluster.hosts.slice(voters / 2)];
       // The next half doesn't wait for the renewal.
       for (const half of [...halves, ...halves]) {
@@ -257,8 +263,8 @@ describe("a simulated cluster with a witness", () => {
   );
 
   it("moves its witness, and removes it only while a majority is up", async () => {
-    const cluster = await started(5);
-    expect(await answerTo(cluster, OTHER_STORE)).toBe("");
+    const cluster = await startCluster(5);
+    expect(await setWitnessAddress(cluster, OTHER_STORE)).toBe("");
     await untilProtected(cluster);
     await cluster.pass(1000);
     expect(cluster.witness.objects).toEqual([expect.stringContaining(OTHER_STORE)]);
@@ -266,26 +272,26 @@ describe("a simulated cluster with a witness", () => {
     const follower = followerOf(cluster);
     follower.crash();
     await cluster.timeToWrite();
-    expect(await answerTo(cluster, "")).toContain("no majority");
+    expect(await setWitnessAddress(cluster, "")).toContain("no majority");
     follower.start();
     await untilProtected(cluster);
-    expect(await answerTo(cluster, "")).toBe("");
+    expect(await setWitnessAddress(cluster, "")).toBe("");
     await cluster.pass(5000);
-    expect([cluster.witness.objects, factsOf(cluster.leader!)]).toEqual([[], undefined]);
+    expect([cluster.witness.objects, witnessReport(cluster.leader!)]).toEqual([[], undefined]);
   });
 
   it("refuses a store that one voter can't reach, and keeps the one that it has", async () => {
-    const cluster = await started(6);
+    const cluster = await startCluster(6);
     const { name } = followerOf(cluster);
     cluster.witness.faults.set(name, "down");
-    expect(await answerTo(cluster, OTHER_STORE)).toBe(`${name} can't use the store: the store is down`);
+    expect(await setWitnessAddress(cluster, OTHER_STORE)).toBe(`${name} can't use the store: the store is down`);
     expect(cluster.witness.objects).toEqual([expect.stringContaining(STORE)]);
   });
 
   it("leaves the witness idle with three voters, and uses it once a fourth has joined", async () => {
     const cluster = new HealingCluster({ seed: 7, voters: 3, witness: STORE });
     await cluster.until("the witness", () => cluster.membership?.witness?.address === STORE);
-    expect([cluster.witness.objects, factsOf(cluster.leader!)?.state]).toEqual([[], "idle"]);
+    expect([cluster.witness.objects, witnessReport(cluster.leader!)?.state]).toEqual([[], "idle"]);
     cluster.size = 4;
     cluster.addHost("n4", "voter");
     await untilProtected(cluster);

@@ -1,4 +1,4 @@
-/** What happens to agents and clocks. */
+/** Faults that hit backup agents and clocks. */
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import type { AgentSettings } from "./participants";
 import type { Site } from "./site";
@@ -8,18 +8,18 @@ import type { World } from "./world";
 export type Accident = (world: World<Site>, site: Site) => void | Promise<void>;
 
 export function drawSettings({ prng }: World<Site>): AgentSettings {
-  const some = (...counts: number[]): number => randomPick(prng, counts);
+  const pick = (...counts: number[]): number => randomPick(prng, counts);
   return {
     isContinuous: randomChance(prng, 0.4),
-    fullSeconds: some(120, 600, 86_400),
-    incrementalSeconds: some(20, 60, 3600),
-    verifySeconds: some(0, 100),
+    fullSeconds: pick(120, 600, 86_400),
+    incrementalSeconds: pick(20, 60, 3600),
+    verifySeconds: pick(0, 100),
     retention: {
-      last: some(0, 1, 3, 30),
-      hourly: some(0, 0, 2),
-      daily: some(0, 3),
-      weekly: some(0, 2),
-      monthly: some(0, 0, 2),
+      last: pick(0, 1, 3, 30),
+      hourly: pick(0, 0, 2),
+      daily: pick(0, 3),
+      weekly: pick(0, 2),
+      monthly: pick(0, 0, 2),
     },
   };
 }

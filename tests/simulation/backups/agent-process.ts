@@ -12,7 +12,7 @@ import { scratchRestore } from "./verification-checks";
 import type { World } from "./world";
 
 /** The site on which an agent runs. */
-interface Host extends SiteFacts {
+interface AgentHost extends SiteFacts {
   readonly network: MemoryNetwork;
   readonly settings: AgentSettings;
   readonly agents: Set<AgentProcess>;
@@ -21,14 +21,14 @@ interface Host extends SiteFacts {
 
 /** A real agent, in a process that can be killed at any moment. */
 export class AgentProcess implements AgentFacts {
-  /** As its status tells it. */
+  /** The id that the agent reports in its status. */
   readonly id: string;
   readonly name: string;
   readonly settings: AgentSettings;
   readonly access: TargetAccess;
   /** When it has last logged an error. */
   failedAt = -Infinity;
-  /** It dies at this step of its requests to the target. */
+  /** The process crashes after this many more steps of its requests to the target. */
   stepsLeft = Infinity;
   isAlive = true;
   readonly #agent: BackupAgent;
@@ -36,14 +36,15 @@ export class AgentProcess implements AgentFacts {
   /** @param isUnrelated See `AgentOptions`. */
   constructor(
     private readonly world: World,
-    readonly site: Host,
+    readonly site: AgentHost,
     readonly machine: number,
     readonly isUnrelated: boolean,
   ) {
     const { time, prng, observer } = world;
-    const name = (this.name = `${site.name}-agent${world.draw()}`);
-    const { isContinuous, fullSeconds, incrementalSeconds, verifySeconds, retention } = (this.settings =
-      site.settings);
+    const name = `${site.name}-agent${world.draw()}`;
+    this.name = name;
+    this.settings = site.settings;
+    const { isContinuous, fullSeconds, incrementalSeconds, verifySeconds, retention } = this.settings;
     const clock: Clock = {
       now: () => time.now(),
       setTimer: (delayMs, task) => time.setTimer(delayMs, () => void (this.isAlive && task())),
@@ -52,7 +53,7 @@ export class AgentProcess implements AgentFacts {
       clock,
       target: () => site.belowMount ?? world.target,
       drawDelayMs: () => randomInteger(prng, 0, world.requestMsMax),
-      survives: () => this.#survives(),
+      survives: () => this.#survivesStep(),
       wrote: (blob) => void (site.belowMount ?? observer.wrote(this, blob)),
       refusedWrite: () => observer.refusedWrite(this),
       deleting: (blob) => void (site.belowMount ?? observer.deleting(this, blob)),
@@ -62,9 +63,10 @@ export class AgentProcess implements AgentFacts {
     const incremental = isContinuous ? never : every(incrementalSeconds);
     const verify = verifySeconds === 0 ? never : every(verifySeconds);
     const host = `${site.name}-machine${machine}`;
-    const drawHex = (bytes: number): string =>
+    const randomHex = (bytes: number): string =>
       (Math.imul(world.draw(), 0x9e3779b1) >>> 0).toString(16).padStart(bytes * 2, "0");
-    const unused = [(this.id = drawHex(8))]; // an agent draws its id first
+    this.id = randomHex(8);
+    const unused = [this.id]; // the first random value that an agent requests is its id
     this.#agent = new BackupAgent(
       {
         ...{
@@ -84,7 +86,7 @@ export class AgentProcess implements AgentFacts {
         ...{ transport: site.network.connect(name), registry: new MetricRegistry() },
         wall: { wallNow: () => site.date() },
         restore: (request) => scratchRestore(world, request),
-        drawHex: (bytes) => unused.pop() ?? drawHex(bytes),
+        drawHex: (bytes) => unused.pop() ?? randomHex(bytes),
         drawTransfer: () => world.draw(),
       },
     );
@@ -100,33 +102,34 @@ export class AgentProcess implements AgentFacts {
     this.world.disturb();
   }
 
-  /** As when its key file changes. */
+  /** Gives the agent a new key, as a change of its key file does. */
   useKey(key: BackupKey): void {
     this.#agent.useKey(key);
   }
 
-  /** As on SIGTERM. */
+  /** Stops the agent gracefully, as SIGTERM does. */
   stop(): void {
     this.site.agents.delete(this);
     void this.#agent.stop().then(() => this.kill());
   }
 
-  #survives(): boolean {
-    if ((this.stepsLeft -= 1) <= 0) this.kill();
+  #survivesStep(): boolean {
+    this.stepsLeft -= 1;
+    if (this.stepsLeft <= 0) this.kill();
     return this.isAlive;
   }
 
   #logger(): Logger {
-    const log = (message: string, facts?: object): void => {
+    const log = (message: string, fields?: object): void => {
       if (!this.isAlive) return;
-      this.world.trace(`  ${this.name}: ${message}`, facts);
-      this.world.observer.logged(this, message, facts);
+      this.world.trace(`  ${this.name}: ${message}`, fields);
+      this.world.observer.logged(this, message, fields);
     };
     const logger: Logger = {
       ...{ trace: () => undefined, debug: () => undefined, info: log, warn: log },
-      error: (message, facts) => {
+      error: (message, fields) => {
         this.failedAt = this.world.time.now();
-        log(message, facts);
+        log(message, fields);
       },
       isEnabled: () => false,
       child: () => logger,

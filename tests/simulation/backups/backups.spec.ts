@@ -8,8 +8,8 @@ jest.mock("node:zlib", () =>
     .instantZlib(jest.requireActual("node:zlib")),
 );
 
-/** Each must reach the check that it names, and together they catch the mutants of the suite "backups". */
-const FOCUSED: readonly (readonly [seed: number, reaches: string, focus: readonly AccidentKind[]])[] = [
+/** Seeds with chosen accidents. Each must reach the check that it names, and together they catch the mutants of the suite "backups". */
+const FOCUSED_SEEDS: readonly (readonly [seed: number, reaches: string, focus: readonly AccidentKind[]])[] = [
   [3, "a restore asks for the history", ["another cluster of the name begins", "the load changes"]],
   [1, "a restore asks for the history", ["the disk is emptied"]],
   [4, "a rollback is found", ["the data are rolled back", "the load changes"]],
@@ -39,7 +39,7 @@ const FOCUSED: readonly (readonly [seed: number, reaches: string, focus: readonl
 ];
 
 describe("backup agents whose clusters, clocks and target have accidents", () => {
-  it.each(FOCUSED)("keep all rules with seed %i, in which %s", async (seed, reaches, focus) => {
+  it.each(FOCUSED_SEEDS)("keep all rules with seed %i, in which %s", async (seed, reaches, focus) => {
     const { counts } = await runBackups(seed, { focus });
     expect([...counts.keys()]).toContain(reaches);
   });

@@ -1,4 +1,4 @@
-/** What happens to clusters and their data. */
+/** Faults and events that hit clusters and their data. */
 import { highestRevisionIn, originOf } from "@quorate/backup";
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { ANCESTORS_MAX, isSameCluster, type Lineage } from "@quorate/lineage";
@@ -12,32 +12,32 @@ import type { World } from "./world";
 
 const SITES_MAX = 3;
 
-export function foundCluster(world: World<Site>, clusterId = idLike(world, undefined)): void {
-  const life = begin(world, "founded", { clusterId, mark: world.draw(), ancestors: [] });
-  burst(world, life);
-  addSite(world, life);
+export function foundCluster(world: World<Site>, clusterId = reuseOrCreateClusterId(world, undefined)): void {
+  const timeline = beginTimeline(world, "founded", { clusterId, mark: world.draw(), ancestors: [] });
+  writeBurst(world, timeline);
+  addSite(world, timeline);
 }
 
-/** Flags can repeat a cluster id, but not the random one of a recovery, which therefore has no mark. */
-function idLike(world: World<Site>, other: Lineage | undefined): bigint {
+/** Returns the cluster id of `other` if it can be repeated, and otherwise a new one. Flags can repeat a cluster id, but not the random id of a recovery, which therefore has no nonce. */
+function reuseOrCreateClusterId(world: World<Site>, other: Lineage | undefined): bigint {
   return other?.mark === undefined ? BigInt(0xc00 + world.draw()) : other.clusterId;
 }
 
-function begin(world: World<Site>, how: string, lineage: Lineage, source?: State): Life {
-  const life = new Life(`life${world.draw()}`, lineage, source, () => world.date());
+function beginTimeline(world: World<Site>, how: string, lineage: Lineage, source?: State): Life {
+  const timeline = new Life(`life${world.draw()}`, lineage, source, () => world.date());
   const from =
     source && ` from ${source.life.name} at revision ${source.last.revision}, index ${source.index}`;
   world.trace(
-    `${life.name} is ${how}${from ?? ""}: cluster ${lineage.clusterId.toString(16)}-${lineage.mark?.toString(16)}`,
+    `${timeline.name} is ${how}${from ?? ""}: cluster ${lineage.clusterId.toString(16)}-${lineage.mark?.toString(16)}`,
   );
-  life.apply(); // its first election
-  return life;
+  timeline.apply(); // its first election
+  return timeline;
 }
 
-function addSite(world: World<Site>, life: Life): void {
+function addSite(world: World<Site>, timeline: Life): void {
   if (world.sites.size === SITES_MAX) retire(world, randomPick(world.prng, [...world.sites]));
-  const site = new Site(world, life, drawSettings(world));
-  world.trace(`${site.name} runs ${life.name}`, site.settings);
+  const site = new Site(world, timeline, drawSettings(world));
+  world.trace(`${site.name} runs ${timeline.name}`, site.settings);
   world.sites.add(site);
   site.startAgent();
 }
@@ -47,25 +47,25 @@ function retire(world: World<Site>, site: Site): void {
   world.sites.delete(site);
 }
 
-function burst(world: World<Site>, life: Life, count = randomInteger(world.prng, 0, 30)): void {
-  for (let done = 0; done < count; done += 1) world.write(life);
+function writeBurst(world: World<Site>, timeline: Life, count = randomInteger(world.prng, 0, 30)): void {
+  for (let done = 0; done < count; done += 1) world.write(timeline);
 }
 
-function compact(world: World<Site>, life: Life): void {
-  const { last, compactRevision } = life.state;
+function compact(world: World<Site>, timeline: Life): void {
+  const { last, compactRevision } = timeline.state;
   const revision = last.revision - randomPick(world.prng, [0, 1, 5, 20]);
-  if (revision > Math.max(1, compactRevision)) life.apply({ compactRevision: revision });
-  world.trace(`${life.name} is at revision ${last.revision}, compacted up to ${life.state.compactRevision}`);
+  if (revision > Math.max(1, compactRevision)) timeline.apply({ compactRevision: revision });
+  world.trace(`${timeline.name} is at revision ${last.revision}, compacted up to ${timeline.state.compactRevision}`);
 }
 
-/** The agents run on, start again with the members, or start again within their processes as they do for another cluster. */
-function replaceData(world: World<Site>, site: Site, life: Life): void {
+/** Restarts the members of a site with other data. The agents keep running, are killed and restarted with the members, or restart within their processes, as they do when they see another cluster. */
+function replaceData(world: World<Site>, site: Site, timeline: Life): void {
   const { prng } = world;
   const { lineage } = site.life;
-  const isUnrelated = !isSameCluster(lineage, life.lineage) && life.lineage.ancestors.length === 0;
-  site.restartWith(life, randomInteger(prng, 2, 8) * SECOND);
+  const isUnrelated = !isSameCluster(lineage, timeline.lineage) && timeline.lineage.ancestors.length === 0;
+  site.restartWith(timeline, randomInteger(prng, 2, 8) * SECOND);
   const how = randomPick(prng, ["run on", "are killed", "start again"]);
-  world.trace(`${site.name} runs ${life.name}, and its agents ${how}`);
+  world.trace(`${site.name} runs ${timeline.name}, and its agents ${how}`);
   for (const agent of how === "run on" ? [] : [...site.agents]) {
     if (how === "are killed") agent.kill();
     else agent.stop();
@@ -73,13 +73,13 @@ function replaceData(world: World<Site>, site: Site, life: Life): void {
   }
 }
 
-function oldCopy(world: World<Site>, site: Site): State {
-  const copies = site.copies.filter(({ life }) => isSameCluster(life.lineage, site.life.lineage));
+function pickOldCopy(world: World<Site>, site: Site): State {
+  const copies = site.copies.filter(({ life: timeline }) => isSameCluster(timeline.lineage, site.life.lineage));
   return randomPick(world.prng, [site.life.state, ...copies.slice(-12)]);
 }
 
-/** Asks for a backup, and waits for less or more than the agent does. */
-async function requestDuring(world: World<Site>, site: Site): Promise<void> {
+/** Requests a backup, and lets either less or more time pass than the agent waits for a member. */
+async function requestBackupAndWait(world: World<Site>, site: Site): Promise<void> {
   site.requestBackup(randomChance(world.prng, 0.5));
   await world.pass(randomPick(world.prng, [5, 70]) * SECOND);
   world.disturb();
@@ -88,32 +88,32 @@ async function requestDuring(world: World<Site>, site: Site): Promise<void> {
 export const CLUSTER_ACCIDENTS = {
   "the load changes": (world, site) => {
     site.writeChance = randomPick(world.prng, [0, 0, 0.03, 0.1, 0.4]);
-    burst(world, site.life);
+    writeBurst(world, site.life);
   },
   "a leader is elected": (_, site) => site.life.apply(),
-  "the history is compacted": (world, { life }) => {
-    if (randomChance(world.prng, 0.5)) burst(world, life);
-    compact(world, life);
+  "the history is compacted": (world, { life: timeline }) => {
+    if (randomChance(world.prng, 0.5)) writeBurst(world, timeline);
+    compact(world, timeline);
   },
   "a member lags": (_, site) => void (site.lagging = site.life.state),
   "users or quotas change": (world, site) => {
     world.changeAccess(site.life);
-    if (randomChance(world.prng, 0.5)) burst(world, site.life);
+    if (randomChance(world.prng, 0.5)) writeBurst(world, site.life);
   },
   "only a member that lags is not busy": async (world, site) => {
     site.lagging ??= site.life.state;
-    burst(world, site.life);
+    writeBurst(world, site.life);
     for (const member of site.members.slice(0, 2)) site.busy.add(member);
-    await requestDuring(world, site);
+    await requestBackupAndWait(world, site);
     site.busy.clear();
   },
   "the members replay their logs": async (world, site) => {
     if (site.partition !== undefined) return;
     const { state } = site.life;
     const from = world.time.now();
-    burst(world, site.life);
+    writeBurst(world, site.life);
     site.replayFrom(state);
-    await requestDuring(world, site);
+    await requestBackupAndWait(world, site);
     [site.replaying, site.lastPartition] = [undefined, { from, to: world.time.now() }];
   },
   "the agents are cut off from the majority": (world, site) => {
@@ -130,27 +130,27 @@ export const CLUSTER_ACCIDENTS = {
     });
   },
   "another cluster of the name begins": (world, site) =>
-    foundCluster(world, idLike(world, randomPick(world.prng, [site.life.lineage, undefined]))),
+    foundCluster(world, reuseOrCreateClusterId(world, randomPick(world.prng, [site.life.lineage, undefined]))),
   "a cluster is shut down": (world, site) => void (world.sites.size > 1 && retire(world, site)),
   "the disk is emptied": (world, site) => {
-    const clusterId = idLike(world, site.life.lineage);
-    replaceData(world, site, begin(world, "founded", { clusterId, mark: world.draw(), ancestors: [] }));
+    const clusterId = reuseOrCreateClusterId(world, site.life.lineage);
+    replaceData(world, site, beginTimeline(world, "founded", { clusterId, mark: world.draw(), ancestors: [] }));
   },
   "the data are rolled back": (world, site) => {
     const lost = site.life.state.last.revision;
-    const life = begin(world, "rolled back", site.life.lineage, oldCopy(world, site));
+    const timeline = beginTimeline(world, "rolled back", site.life.lineage, pickOldCopy(world, site));
     if (randomChance(world.prng, 0.5)) {
-      // It overtakes its backups before an agent sees it.
-      burst(world, life, Math.max(0, lost - life.state.last.revision) + randomInteger(world.prng, 0, 5));
-      if (randomChance(world.prng, 0.3)) compact(world, life);
+      // The rolled-back cluster passes the revision of its backups before an agent notices the rollback.
+      writeBurst(world, timeline, Math.max(0, lost - timeline.state.last.revision) + randomInteger(world.prng, 0, 5));
+      if (randomChance(world.prng, 0.3)) compact(world, timeline);
     }
-    replaceData(world, site, life);
+    replaceData(world, site, timeline);
   },
   "the cluster is recovered": async (world, site) => {
     const { prng } = world;
     const source = randomPick(prng, [
       site.life.state,
-      site.copies.findLast(({ life }) => life === site.life) ?? site.life.state,
+      site.copies.findLast(({ life: timeline }) => timeline === site.life) ?? site.life.state,
     ]);
     const { clusterId, mark, ancestors } = site.life.lineage;
     const fork = { term: 1, index: source.index, revision: source.last.revision };
@@ -158,14 +158,14 @@ export const CLUSTER_ACCIDENTS = {
     const nextRevision = jump(world, site, source, highestRevisionIn(manifests));
     const replaced = { clusterId, mark, fork, replacedAt: site.date(), nextRevision };
     const lineage = {
-      clusterId: idLike(world, undefined),
+      clusterId: reuseOrCreateClusterId(world, undefined),
       ancestors: [replaced, ...ancestors].slice(0, ANCESTORS_MAX),
     };
-    const life = begin(world, "recovered", lineage, source);
-    world.write(life, nextRevision - fork.revision);
+    const timeline = beginTimeline(world, "recovered", lineage, source);
+    world.write(timeline, nextRevision - fork.revision);
     // At another site, the abandoned cluster goes on.
-    if (randomChance(prng, 0.5)) addSite(world, life);
-    else replaceData(world, site, life);
+    if (randomChance(prng, 0.5)) addSite(world, timeline);
+    else replaceData(world, site, timeline);
   },
   "a backup is restored": async (world, site) => {
     const { prng, ledger } = world;
@@ -183,15 +183,15 @@ export const CLUSTER_ACCIDENTS = {
     if (restored instanceof Error) return;
     const { plan, last, access } = restored;
     const { state } = ledger.backups.get(plan.point.chain.at(-1)!.id)!;
-    const clusterId = idLike(world, randomPick(prng, [state.life.lineage, undefined]));
+    const clusterId = reuseOrCreateClusterId(world, randomPick(prng, [state.life.lineage, undefined]));
     const hasJumped = randomChance(prng, 0.7); // otherwise with --keep-revisions
     const origin = { ...originOf(plan), ...(hasJumped && { hasJumped }) };
     const compactRevision = Math.min(state.compactRevision, last.revision);
     const source = { life: state.life, last, access, index: plan.point.index, compactRevision };
-    const life = begin(world, "restored", { clusterId, mark: world.draw(), ancestors: [], origin }, source);
+    const timeline = beginTimeline(world, "restored", { clusterId, mark: world.draw(), ancestors: [], origin }, source);
     if (hasJumped)
-      world.write(life, jump(world, site, source, highestRevisionIn(contents.manifests)) - last.revision);
-    if (randomChance(prng, 0.5)) addSite(world, life);
-    else replaceData(world, site, life);
+      world.write(timeline, jump(world, site, source, highestRevisionIn(contents.manifests)) - last.revision);
+    if (randomChance(prng, 0.5)) addSite(world, timeline);
+    else replaceData(world, site, timeline);
   },
 } satisfies Record<string, Accident>;

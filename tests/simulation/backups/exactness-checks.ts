@@ -1,7 +1,7 @@
 /**
- * A command that exits with 0 gave the truth: with any key, in any directory, and whatever the clocks did.
+ * Checks that a command which exits with 0 has restored the right data: with any key, in any directory, and whatever the clocks did.
  *
- * What is excused here is beyond the product's knowledge, and says so.
+ * The only exceptions are cases that the product can't know about. Each has a comment.
  */
 import type { ListedTarget, RestoreWish } from "@quorate/backup";
 import type { TrueBackup } from "./ledger";
@@ -11,52 +11,57 @@ import { isSameData, type Life } from "./truth";
 import { Violation } from "./violation";
 import type { World } from "./world";
 
-/** A date is taken when the members' responses have arrived, so a backup may lack a write of just before it. */
-const ANSWER_MS = 2 * SECOND;
-/** As the manual states it. */
+/** A backup's timestamp is taken when the members' responses have arrived, so the backup may lack a write from this long before it. */
+const RESPONSE_DELAY_MS = 2 * SECOND;
+/** The precision of a point-in-time restore, as the manual states it. */
 const PRECISION_MS = 2 * SECOND;
 
-/** @param command For the message. @throws {Violation} */
+/**
+ * Checks that a restore gave exactly the requested state.
+ *
+ * @param command Names the command in the error message.
+ * @throws {Violation}
+ */
 export async function checkExact(
   operator: Operator,
-  wish: RestoreWish,
+  request: RestoreWish,
   restored: Restored,
   command = "a restore",
 ): Promise<void> {
-  const why = await untruthOf(operator, wish, restored);
-  if (why !== undefined)
-    throw new Violation(`${why}: ${command} of ${JSON.stringify(wish)} ${describe(restored)}`);
+  const mismatch = await findMismatch(operator, request, restored);
+  if (mismatch !== undefined)
+    throw new Violation(`${mismatch}: ${command} of ${JSON.stringify(request)} ${describe(restored)}`);
 }
 
-async function untruthOf(
+async function findMismatch(
   operator: Operator,
   { target, history }: RestoreWish,
   restored: Restored,
 ): Promise<string | undefined> {
   const { backups } = operator.world.ledger;
   if (typeof target === "object" && "backup" in target) {
-    // An id that was only offered is checked against its offer.
+    // An id that the ledger doesn't know comes from a suggestion in a refusal, and is checked against that suggestion.
     const state = backups.get(target.backup)?.state ?? restored;
     return isSameData(restored, state) ? undefined : "the state is not that of the backup";
   }
   const { histories } = await operator.repository.list();
   const head = history === undefined ? histories.at(-1)! : histories.find(({ id }) => id === history)!;
-  const made = head.made.map(({ id }) => backups.get(id)!);
-  if (target === "newest") return await laterThan(operator, restored, made.at(-1)!, history !== undefined);
-  const lives = [...new Set([...backups.values()].flatMap(({ state }) => state.life.ancestry))];
-  const { life } = made.at(-1)!.state;
+  const historyBackups = head.made.map(({ id }) => backups.get(id)!);
+  if (target === "newest") return await findEvidenceOfLaterState(operator, restored, historyBackups.at(-1)!, history !== undefined);
+  const timelines = [...new Set([...backups.values()].flatMap(({ state }) => state.life.ancestry))];
+  const { life: timeline } = historyBackups.at(-1)!.state;
   if ("time" in target) {
     const rival =
-      history === undefined && life.has(restored.last) ? rivalOf(operator.world, life, histories) : undefined;
+      history === undefined && timeline.has(restored.last) ? findConcurrentCluster(operator.world, timeline, histories) : undefined;
     if (rival !== undefined) return `${rival.name} ran at the same time`;
-    // Before its first backup, a history that it has replaced may be meant. Without a choice, any that ran at the time.
-    const isOwn = made.some(
-      ({ state, manifest }) => state.life === life && manifest.createdAt <= target.time,
+    // A time before the first backup of a history may mean the history that it replaced. If no history was chosen, any that ran at that time is right.
+    const isOwn = historyBackups.some(
+      ({ state, manifest }) => state.life === timeline && manifest.createdAt <= target.time,
     );
-    if (isOwn && !life.has(restored.last)) return "the state is of another history";
+    if (isOwn && !timeline.has(restored.last)) return "the state is of another history";
     // Only the cluster's own clock is known, so that is the one which counts.
-    const states = lives.flatMap((one) =>
-      one.statesBetween(target.time - ANSWER_MS - PRECISION_MS, target.time),
+    const states = timelines.flatMap((candidate) =>
+      candidate.statesBetween(target.time - RESPONSE_DELAY_MS - PRECISION_MS, target.time),
     );
     if (states.some((state) => isSameData(state, restored))) return undefined;
     return states.some(({ last }) => last === restored.last)
@@ -65,74 +70,78 @@ async function untruthOf(
   }
   if (restored.last.revision !== target.revision) return "it is another revision";
   const isOwn =
-    target.revision <= made.at(-1)!.state.last.revision &&
-    life.writeAt(target.revision).revision === target.revision;
-  if (isOwn && !life.has(restored.last)) return "the revision is of another history";
-  const hasHad = (one: Life): boolean => one.log.some(({ state }) => isSameData(state, restored));
-  return lives.some(hasHad) ? undefined : "the users are not those of the revision";
+    target.revision <= historyBackups.at(-1)!.state.last.revision &&
+    timeline.writeAt(target.revision).revision === target.revision;
+  if (isOwn && !timeline.has(restored.last)) return "the revision is of another history";
+  const hadRestoredState = (candidate: Life): boolean => candidate.log.some(({ state }) => isSameData(state, restored));
+  return timelines.some(hadRestoredState) ? undefined : "the users are not those of the revision";
 }
 
-/** Names evidence of a later or another state. @param own The last backup of the history that is meant. */
-async function laterThan(
+/**
+ * Describes evidence in the target that a later or different state should have been restored.
+ *
+ * @param own The last backup of the requested history.
+ */
+async function findEvidenceOfLaterState(
   operator: Operator,
   restored: Restored,
   own: TrueBackup,
   isChosen: boolean,
 ): Promise<string | undefined> {
   const { world, means, repository } = operator;
-  const { life } = own.state;
-  if (!life.has(restored.last)) return "the state is of another history";
+  const { life: timeline } = own.state;
+  if (!timeline.has(restored.last)) return "the state is of another history";
   const { manifests, problems, unfinished } = await repository.list();
   const find = (ids: readonly (string | undefined)[]): TrueBackup[] =>
     ids.flatMap((id) => world.ledger.backups.get(id ?? "") ?? []);
-  const legible = find(
+  const readable = find(
     [...manifests, ...problems.filter(({ unverified }) => unverified)].map(({ id }) => id),
   );
   // A lost manifest looks like one that was never written. If the running agent knows no such backup, nothing tells them apart.
-  const named = find([...problems.map(({ id }) => id), ...(means.status?.last ? [] : unfinished)]);
+  const knownByIdOnly = find([...problems.map(({ id }) => id), ...(means.status?.last ? [] : unfinished)]);
   const isMissed = ({ state }: TrueBackup): boolean =>
     state.index > restored.plan.point.index && !isSameData(state, restored);
   const isOwn = ({ state, rollbacks }: TrueBackup): boolean =>
-    state.life === life && rollbacks === own.rollbacks;
-  // Of these only the id is left. If the clock was set back, its time hides that it is later, and its revision may be another history's.
-  const isDated = ({ manifest }: TrueBackup): boolean =>
+    state.life === timeline && rollbacks === own.rollbacks;
+  // Only the id of such a backup is left. If the clock was set back, the time in the id hides that the backup is later, and its revision may belong to another history.
+  const isRecognizablyLater = ({ manifest }: TrueBackup): boolean =>
     manifest.createdAt >= restored.plan.point.createdAt ||
     manifests.every(({ revision }) => revision < manifest.revision);
-  const later = [...legible, ...named.filter(isDated)].find((one) => isOwn(one) && isMissed(one));
+  const later = [...readable, ...knownByIdOnly.filter(isRecognizablyLater)].find((backup) => isOwn(backup) && isMissed(backup));
   if (later !== undefined) return `the target shows the later backup ${later.id}`;
   // A member remembers only the revision of a backup.
-  const told = find([means.status?.last?.id, means.site?.reportedBackup]).find(({ state }) =>
-    state.life === life
+  const reported = find([means.status?.last?.id, means.site?.reportedBackup]).find(({ state }) =>
+    state.life === timeline
       ? state.last.revision > restored.last.revision
-      : !isChosen && isSuccessor(state.life, life) && !life.has(state.last),
+      : !isChosen && isSuccessor(state.life, timeline) && !timeline.has(state.last),
   );
-  if (told !== undefined) return `an agent has told of the later backup ${told.id}`;
+  if (reported !== undefined) return `an agent has told of the later backup ${reported.id}`;
   if (isChosen) return undefined;
-  const other = legible.find(
-    ({ state }) => !state.life.isRelatedTo(life) || (isSuccessor(state.life, life) && !life.has(state.last)),
+  const other = readable.find(
+    ({ state }) => !state.life.isRelatedTo(timeline) || (isSuccessor(state.life, timeline) && !timeline.has(state.last)),
   );
-  return other && `nobody has chosen between ${life.name} and ${other.state.life.name}`;
+  return other && `nobody has chosen between ${timeline.name} and ${other.state.life.name}`;
 }
 
-/** Returns an unrelated cluster that still runs, and has made backups at the same time as `life`. */
-function rivalOf(
+/** Returns an unrelated cluster that still runs, and has made backups at the same time as `timeline`. */
+function findConcurrentCluster(
   { ledger, sites }: World,
-  life: Life,
+  timeline: Life,
   histories: ListedTarget["histories"],
 ): Life | undefined {
   const listed = histories.flatMap(({ made }) => made).map(({ id }) => ledger.backups.get(id)!);
-  const datesOf = (one: Life): number[] =>
-    listed.filter(({ state }) => state.life === one).map(({ manifest }) => manifest.createdAt);
-  const own = datesOf(life);
+  const backupDates = (candidate: Life): number[] =>
+    listed.filter(({ state }) => state.life === candidate).map(({ manifest }) => manifest.createdAt);
+  const own = backupDates(timeline);
   return [...sites]
     .map((site) => site.life)
     .find((other) => {
       // The operator may have given it up by a recovery.
-      if (other.isRelatedTo(life) || listed.some(({ state }) => isSuccessor(state.life, other))) return false;
-      return Math.min(...own) < Math.max(...datesOf(other)) && Math.min(...datesOf(other)) < Math.max(...own);
+      if (other.isRelatedTo(timeline) || listed.some(({ state }) => isSuccessor(state.life, other))) return false;
+      return Math.min(...own) < Math.max(...backupDates(other)) && Math.min(...backupDates(other)) < Math.max(...own);
     });
 }
 
-function isSuccessor(one: Life, other: Life): boolean {
-  return one !== other && one.ancestry.includes(other);
+function isSuccessor(candidate: Life, other: Life): boolean {
+  return candidate !== other && candidate.ancestry.includes(other);
 }

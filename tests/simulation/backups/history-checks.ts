@@ -1,4 +1,4 @@
-/** Agents find each rollback, invent none, and make no full backups without a reason. */
+/** Checks that agents detect every rollback, report no false one, and make no full backup without a reason. */
 import { isSameCluster } from "@quorate/lineage";
 import type { AgentFacts } from "./participants";
 import type { TrueBackup } from "./ledger";
@@ -7,13 +7,13 @@ import type { World } from "./world";
 
 /** A new backup never shares its branch with abandoned ones. */
 export function checkBranch(world: World, backup: TrueBackup): void {
-  const { life } = backup.state;
+  const { life: timeline } = backup.state;
   if ((backup.manifest.stream?.pieces ?? 1) > 1) return;
   const abandoned = world.ledger.stored.find(
     (other) =>
       other.rollbacks === backup.rollbacks &&
-      isSameCluster(other.state.life.lineage, life.lineage) &&
-      !life.inherits(other.state) &&
+      isSameCluster(other.state.life.lineage, timeline.lineage) &&
+      !timeline.inherits(other.state) &&
       // An agent may finish a backup of the data from before a rollback.
       !other.state.life.inherits(backup.state) &&
       world.ledger.isWhole(other, "manifest"),
@@ -22,20 +22,20 @@ export function checkBranch(world: World, backup: TrueBackup): void {
     world.report(`${backup.id} is in one history with ${abandoned.id}, which a rollback has abandoned`);
 }
 
-export function checkRollbackWarning(world: World, { name, site: { lives } }: AgentFacts): void {
+export function checkRollbackWarning(world: World, { name, site: { lives: timelines } }: AgentFacts): void {
   world.count("a rollback is found");
   // The data may have been replaced again while the agent compared them.
-  const isTrue = lives
+  const isTrue = timelines
     .slice(-2)
-    .some(({ life }) =>
+    .some(({ life: timeline }) =>
       [...world.ledger.backups.values()].some(
-        ({ state }) => isSameCluster(state.life.lineage, life.lineage) && !life.continues(state),
+        ({ state }) => isSameCluster(state.life.lineage, timeline.lineage) && !timeline.continues(state),
       ),
     );
   if (!isTrue) world.report(`${name} reports a rollback that has not happened`);
 }
 
-/** In calm times, two full backups of a cluster are in different periods of its schedule. */
+/** Checks that, without recent faults, two full backups of a cluster fall in different periods of its schedule. */
 export function checkFullBackup(world: World, { settings }: AgentFacts, backup: TrueBackup): void {
   const periodOf = ({ manifest }: TrueBackup): number =>
     Math.floor(manifest.createdAt / (settings.fullSeconds * SECOND));

@@ -1,4 +1,4 @@
-/** After a restore or a recovery, no revision stands for two changes. */
+/** Checks that after a restore or a recovery no revision is used for two different changes. */
 import { maxOf } from "@quorate/base";
 import { revisionAfterFailover } from "@quorate/state-machine";
 import { newestRevisionOf } from "./ledger";
@@ -7,7 +7,7 @@ import type { State } from "./truth";
 import { Violation } from "./violation";
 import type { World } from "./world";
 
-/** More than a simulated cluster ever writes. */
+/** An upper bound for the number of writes of a simulated cluster. */
 const WRITES_MAX = 10_000;
 
 /**
@@ -23,7 +23,7 @@ export function jump(world: World, site: SiteFacts, source: State, highest: numb
   if (used.some((revision) => next <= revision && revision < next + WRITES_MAX))
     throw new Violation(`the revisions from ${next} on are used again`);
   // Nobody knows how far a wrong clock has taken a cluster that has left no backup.
-  const known = world.hadWrongClock ? newestRevisionOf(world.ledger.usable) : maxOf(used);
-  if (next <= known) throw new Violation(`the revision jumps to ${next}, though ${known} was used`);
+  const highestKnown = world.hadWrongClock ? newestRevisionOf(world.ledger.usable) : maxOf(used);
+  if (next <= highestKnown) throw new Violation(`the revision jumps to ${next}, though ${highestKnown} was used`);
   return next;
 }

@@ -1,4 +1,4 @@
-/** Knows what each backup really holds, and which can be restored. It shares no code with the product's search for chains. */
+/** The ground truth about backups: what each really contains, and which can be restored. It shares no code with the product's search for chains. */
 import { decodeManifest, partsOfName, type BackupKey, type Manifest } from "@quorate/backup";
 import type { AgentFacts } from "./participants";
 import { folderOf, type Target } from "./target";
@@ -6,30 +6,31 @@ import type { State } from "./truth";
 
 export interface TrueBackup {
   readonly id: string;
-  /** Has its blobs. */
+  /** The directory that contains the backup's blobs. */
   readonly folder: string;
   readonly manifest: Manifest;
   /** The state with which it ends. */
   readonly state: State;
   /** The branch to which its agent has assigned it. */
   readonly rollbacks: number;
-  /** The ticked time at which it was complete. */
+  /** The simulated time at which the backup was complete, without skipped time. */
   readonly at: number;
-  /** The id of its agent. */
+  /** The id of the agent that made the backup. */
   readonly maker: string;
   /** How far its agent's clock was ahead, in milliseconds. */
   readonly clockErrorMs: number;
-  /** Retention has removed it while it was whole. */
+  /** True if retention removed the backup while it was intact. */
   isExpired: boolean;
   /** The sizes with which its blobs were written, by their names. */
   readonly sizes: ReadonlyMap<string, number>;
 }
 
+/** Records every backup that agents write, with the true state that it contains. */
 export class Ledger {
-  /** All that were ever made, in that order. */
+  /** All backups that were ever made, oldest first. */
   readonly backups = new Map<string, TrueBackup>();
-  /** The states at which pieces end. A merged backup ends where its last piece does. */
-  readonly #pieceEnds = new Map<string, State>();
+  /** The states at which segments end. A merged backup ends where its last segment does. */
+  readonly #segmentEnds = new Map<string, State>();
   readonly #written = new Map<string, Uint8Array>();
 
   constructor(private readonly world: { readonly target: Target; readonly key: BackupKey | undefined }) {}
@@ -38,8 +39,12 @@ export class Ledger {
     return this.world.target;
   }
 
-  /** Is told of each blob that an agent has written. @returns The backup that is complete with it. */
-  note({ site, id: maker }: AgentFacts, name: string, at: number): TrueBackup | undefined {
+  /**
+   * Records a blob that an agent has written.
+   *
+   * @returns The backup that this blob completes, if any.
+   */
+  note({ site, id: agentId }: AgentFacts, name: string, at: number): TrueBackup | undefined {
     this.#written.set(name, this.target.blobs.get(name)!.bytes);
     const { id = "", part } = partsOfName(name) ?? {};
     if (part !== "manifest") return undefined;
@@ -48,12 +53,12 @@ export class Ledger {
     const end = `${stream?.id} ${appliedIndex}`;
     const state =
       (stream?.pieces ?? 1) > 1
-        ? this.#pieceEnds.get(end)!
+        ? this.#segmentEnds.get(end)!
         : site.sentStates.get(`${revision} ${appliedIndex}`)!;
-    if (manifest.kind === "incremental") this.#pieceEnds.set(end, state);
+    if (manifest.kind === "incremental") this.#segmentEnds.set(end, state);
     const { rollbacks } = branch!;
     const sizes = new Map<string, number>();
-    for (const blob of ["data", "manifest"].map((one) => `${folderOf(name)}/${one}`)) {
+    for (const blob of ["data", "manifest"].map((suffix) => `${folderOf(name)}/${suffix}`)) {
       if (this.#written.has(blob)) sizes.set(blob, this.#written.get(blob)!.length);
       this.#written.delete(blob);
     }
@@ -64,7 +69,7 @@ export class Ledger {
       state,
       rollbacks,
       at,
-      maker,
+      maker: agentId,
       sizes,
       clockErrorMs: site.clockErrorMs,
       isExpired: false,
@@ -73,7 +78,7 @@ export class Ledger {
     return backup;
   }
 
-  /** The backups that have a manifest, whole or not. */
+  /** The backups that have a manifest, intact or not. */
   get stored(): TrueBackup[] {
     return [...this.backups.values()].filter((backup) => this.target.blobs.has(blobOf(backup, "manifest")));
   }
@@ -113,9 +118,9 @@ export function blobOf({ folder }: TrueBackup, part: string): string {
   return `${folder}/${part}`;
 }
 
-/** Returns those of `backups` that the others lead to. */
+/** Returns those of `backups` that can be restored, because their whole chain is in `backups`. */
 export function restorableOf(backups: readonly TrueBackup[]): Set<TrueBackup> {
-  const found = new Map<string, TrueBackup>();
+  const restorable = new Map<string, TrueBackup>();
   /** For each stream, the last log entry that is reached so far. */
   const reached = new Map<string, number>();
   const isFull = ({ manifest }: TrueBackup): number => Number(manifest.kind === "full");
@@ -125,22 +130,22 @@ export function restorableOf(backups: readonly TrueBackup[]): Set<TrueBackup> {
     const { kind, parent, stream, appliedIndex } = backup.manifest;
     const isReached = stream
       ? (reached.get(stream.id) ?? -1) >= stream.sinceIndex
-      : found.has(parent?.id ?? "");
+      : restorable.has(parent?.id ?? "");
     if (kind !== "full" && !isReached) continue;
-    found.set(backup.id, backup);
+    restorable.set(backup.id, backup);
     if (stream) reached.set(stream.id, appliedIndex);
   }
-  return new Set(found.values());
+  return new Set(restorable.values());
 }
 
-/** Whether another of `backups` has all log entries of this piece. Of two with the same entries, the lower id counts. */
-export function isMerged({ manifest: piece }: TrueBackup, backups: readonly TrueBackup[]): boolean {
-  const { stream: own } = piece;
-  if (own === undefined || piece.kind === "full") return false;
+/** Whether another of `backups` has all log entries of this segment. Of two with the same entries, the lower id counts. */
+export function isMerged({ manifest: segment }: TrueBackup, backups: readonly TrueBackup[]): boolean {
+  const { stream: own } = segment;
+  if (own === undefined || segment.kind === "full") return false;
   return backups.some(({ manifest: { id, kind, stream, appliedIndex } }) => {
     if (kind === "full" || stream?.id !== own.id) return false;
-    if (stream.sinceIndex === own.sinceIndex && appliedIndex === piece.appliedIndex) return id < piece.id;
-    return stream.sinceIndex <= own.sinceIndex && appliedIndex >= piece.appliedIndex;
+    if (stream.sinceIndex === own.sinceIndex && appliedIndex === segment.appliedIndex) return id < segment.id;
+    return stream.sinceIndex <= own.sinceIndex && appliedIndex >= segment.appliedIndex;
   });
 }
 

@@ -21,7 +21,7 @@ import type { ScriptedMemory } from "../../../services/backup-agent/testing/scri
 import { rowsOf } from "./rows";
 import type { State } from "./truth";
 
-/** All clusters have this name. */
+/** The name of every simulated cluster. */
 export const CLUSTER = "c";
 export const SUBJECTS = new Subjects(parseClusterName(CLUSTER));
 
@@ -38,11 +38,11 @@ export interface MemberViews {
   readonly isReplaying: boolean;
   /** The members that serve too many other backups. */
   readonly busy: ReadonlySet<MemberId>;
-  /** Is told of the status that an agent leaves with the first member. */
+  /** Is called with the status report that an agent sends to the first member. */
   heard(json: string): void;
   /** `undefined`: the member doesn't answer. */
   stateOf(member: MemberId): State | undefined;
-  /** Is told of each state that a member sends. */
+  /** Is called with each state that a member sends to an agent. */
   sent(state: State): void;
 }
 
@@ -69,11 +69,11 @@ export function serveMember(member: MemberId, transport: Transport, views: Membe
     if (member === views.members[0]) views.heard(question.note.json);
     return undefined;
   });
-  serve(SUBJECTS.node(member, "maintenance"), ({ life, last, compactRevision }, payload) => {
+  serve(SUBJECTS.node(member, "maintenance"), ({ life: timeline, last, compactRevision }, payload) => {
     const { query: request } = decodeMaintenanceRequest(Uint8Array.from(payload));
-    const wanted = request.kind === "hash-kv" ? request.revision : 0;
-    const { revision, id } = life.writeAt(Math.min(wanted || Infinity, last.revision));
-    const encoder = new ResponseEncoder({ clusterId: life.lineage.clusterId, memberId: member });
+    const requestedRevision = request.kind === "hash-kv" ? request.revision : 0;
+    const { revision, id } = timeline.writeAt(Math.min(requestedRevision || Infinity, last.revision));
+    const encoder = new ResponseEncoder({ clusterId: timeline.lineage.clusterId, memberId: member });
     const hash = { revision, hash: id, compactRevision, upTo: revision };
     const bytes = encoder.hashKv(hash as Parameters<ResponseEncoder["hashKv"]>[0], 1);
     return encodeNodeAnswer({ kind: "results", results: [{ ok: true, bytes }] });
@@ -95,11 +95,11 @@ export function serveMember(member: MemberId, transport: Transport, views: Membe
 }
 
 function statusOf(memberId: MemberId, state: State, views: MemberViews): NodeStatus {
-  const { life, last, index, compactRevision } = state;
+  const { life: timeline, last, index, compactRevision } = state;
   const { voters, leader, incarnation, isReplaying } = views;
-  const lastIndex = isReplaying ? life.state.index : index;
+  const lastIndex = isReplaying ? timeline.state.index : index;
   return {
-    ...{ clusterId: life.lineage.clusterId, memberId, revision: last.revision, compactRevision, leader },
+    ...{ clusterId: timeline.lineage.clusterId, memberId, revision: last.revision, compactRevision, leader },
     ...{ term: 1, lastIndex, commitIndex: index, appliedIndex: index, effectHash: last.id },
     ...{ incarnation, dbSizeBytes: 0, storedBytes: 0, quotaBytes: 0, alarms: [], unsafeOptions: [] },
     ...{ repairing: false, version: "0.1.0", clusterVersion: 2, clusterVersionMax: 2 },

@@ -9,9 +9,9 @@ import type { World } from "./world";
 /** Checks what an agent does, at the moment at which it does it. */
 export class Observer implements AgentObserver {
   readonly #retention: RetentionChecks;
-  /** For each backup, the agents that may delete its data while it has no manifest: its writer, and those that have removed that. */
+  /** For each backup, the agents that may delete its data while it has no manifest: its writer, and those that removed its manifest. */
   readonly #owners = new Map<string, Set<AgentFacts>>();
-  readonly #answers = new Map<AgentFacts, number>();
+  readonly #extraFullBackupCounts = new Map<AgentFacts, number>();
 
   constructor(private readonly world: World) {
     this.#retention = new RetentionChecks(world);
@@ -28,9 +28,9 @@ export class Observer implements AgentObserver {
       rollbacks,
       manifest: { stream },
     } = backup;
-    const place = stream ? `, stream ${stream.id.slice(-4)} after ${stream.sinceIndex}` : "";
+    const streamPosition = stream ? `, stream ${stream.id.slice(-4)} after ${stream.sinceIndex}` : "";
     world.trace(
-      `  ${agent.name} stores ${id} of ${state.life.name}, branch ${rollbacks}, index ${state.index}${place}`,
+      `  ${agent.name} stores ${id} of ${state.life.name}, branch ${rollbacks}, index ${state.index}${streamPosition}`,
     );
     checkBranch(world, backup);
     checkFullBackup(world, agent, backup);
@@ -43,11 +43,11 @@ export class Observer implements AgentObserver {
   logged(
     agent: AgentFacts,
     message: string,
-    facts: { readonly because?: string; readonly backups?: readonly string[] } = {},
+    fields: { readonly because?: string; readonly backups?: readonly string[] } = {},
   ): void {
-    if (message === "verified") checkVerified(this.world, agent, facts.backups!);
+    if (message === "verified") checkVerified(this.world, agent, fields.backups!);
     if (message === "the verification failed") checkFailedVerification(this.world, agent);
-    if (facts.because?.startsWith("another cluster has begun")) this.#answersStranger(agent);
+    if (fields.because?.startsWith("another cluster has begun")) this.#onForeignHistoryBackup(agent);
     if (message === "backed up") this.#retention.expectRemoval(agent, "expired backups are removed");
     if (message.startsWith("the cluster was rolled back")) checkRollbackWarning(this.world, agent);
   }
@@ -62,11 +62,11 @@ export class Observer implements AgentObserver {
     checkDeletion(this.world, agent, name, this.#ownersOf(name).has(agent));
   }
 
-  /** An agent makes one more full backup for each other history, whenever it finds that alive. */
-  #answersStranger(agent: AgentFacts): void {
+  /** Excuses the extra full backup that an agent makes for each other history that it finds still active. */
+  #onForeignHistoryBackup(agent: AgentFacts): void {
     const { world } = this;
-    const count = (this.#answers.get(agent) ?? 0) + 1;
-    this.#answers.set(agent, count);
+    const count = (this.#extraFullBackupCounts.get(agent) ?? 0) + 1;
+    this.#extraFullBackupCounts.set(agent, count);
     if (count < new Set([...world.ledger.backups.values()].map(({ state }) => state.life)).size)
       world.disturb();
   }

@@ -12,7 +12,7 @@ export interface AgentSettings {
   readonly retention: RetentionPolicy;
 }
 
-/** See `Site`. */
+/** The read-only view of a `Site` that the checks use. */
 export interface SiteFacts {
   readonly name: string;
   readonly life: Life;
@@ -28,7 +28,7 @@ export interface SiteFacts {
   date(): number;
 }
 
-/** See `AgentProcess`. */
+/** The read-only view of an `AgentProcess` that the checks use. */
 export interface AgentFacts {
   readonly id: string;
   readonly name: string;
@@ -37,10 +37,10 @@ export interface AgentFacts {
   readonly access: { readonly listedAt: number };
 }
 
-/** Is told of what an agent does. `name` is that of a blob. */
+/** Is notified of what an agent does. `name` is the name of a blob. */
 export interface AgentObserver {
   wrote(agent: AgentFacts, name: string): void;
   refusedWrite(agent: AgentFacts): void;
   deleting(agent: AgentFacts, name: string): void;
-  logged(agent: AgentFacts, message: string, facts?: object): void;
+  logged(agent: AgentFacts, message: string, fields?: object): void;
 }

@@ -9,22 +9,22 @@ import { DAY, NOTICE_MS, SECOND } from "./times";
 import type { World } from "./world";
 
 const NEXT_REMOVAL_MS = 10 * SECOND;
-/** A merge leaves its pieces in place for so long. */
+/** How long a merge leaves its segments in the target. */
 const MERGED_MS = 30 * SECOND;
 
 /** @param isOwner The agent has written this blob, or has deleted its manifest. */
 export function checkDeletion(world: World, agent: AgentFacts, name: string, isOwner: boolean): void {
   const { target, ledger } = world;
   const { id, part } = partsOfName(name) ?? {};
-  // The notes of a directory of pieces hold no data. If they go too early, a restore shows it.
+  // The marker blobs in a directory of segments contain no data. If they are deleted too early, a restore shows it.
   if (id === undefined) return;
   if (part === "manifest") return checkRemoval(world, agent, ledger.backups.get(id)!);
   if (target.blobs.has(`${folderOf(name)}/manifest`))
     return world.report(`${agent.name} deletes ${name} before its manifest`);
   if (isOwner) return;
   // Two agents of a cluster may remove one backup at the same time.
-  const made = ledger.backups.get(id);
-  if (made !== undefined && agent.site.life.inherits(made.state)) return;
+  const backup = ledger.backups.get(id);
+  if (backup !== undefined && agent.site.life.inherits(backup.state)) return;
   world.count("unfinished data are swept");
   if (world.date() - target.blobs.get(name)!.modifiedAt < DAY)
     world.report(`${agent.name} deletes ${name}, which another agent may still be writing`);
@@ -35,23 +35,23 @@ function checkRemoval(world: World, agent: AgentFacts, backup: TrueBackup): void
   const { usable, stored } = world.ledger;
   const now = world.time.now();
   if (isMerged(backup, usable)) {
-    // Retention has dropped it, and a merge of it has just ended.
+    // The merged backup has expired too if retention dropped this segment just as the merge ended.
     backup.isExpired = usable.some(
-      (other) => other !== backup && hasEndOf(other, backup) && now - other.at < MERGED_MS,
+      (other) => other !== backup && endsWithSegment(other, backup) && now - other.at < MERGED_MS,
     );
     return world.count("a merged piece is removed");
   }
   world.count("a backup is removed");
   backup.isExpired = usable.includes(backup);
-  // The pieces of an expired backup don't stay, nor does a merge of expired pieces. They only wait for a later round.
+  // The segments of an expired backup will be removed, and so will a merge of expired segments. They only wait for a later round.
   const expired = [...world.ledger.backups.values()].filter(({ isExpired }) => isExpired);
   const isLeftOver = (other: TrueBackup): boolean =>
-    isMerged(other, [...usable, ...expired]) || expired.some((piece) => hasEndOf(other, piece));
+    isMerged(other, [...usable, ...expired]) || expired.some((segment) => endsWithSegment(other, segment));
   // The agent may not have noticed yet that its cluster has other data.
-  const lives = site.lives
-    .filter((_, at) => now - (site.lives[at + 1]?.at ?? now) <= NOTICE_MS)
-    .map(({ life }) => life);
-  if (!isMerged(backup, stored) && !lives.some((life) => life.inherits(backup.state)))
+  const timelines = site.lives
+    .filter((_, index) => now - (site.lives[index + 1]?.at ?? now) <= NOTICE_MS)
+    .map(({ life: timeline }) => timeline);
+  if (!isMerged(backup, stored) && !timelines.some((timeline) => timeline.inherits(backup.state)))
     return world.report(`${name} deletes ${backup.id}, which is of another history`);
   // No agent can know of corruption that has come after its last listing.
   if (world.damagedAt >= access.listedAt && now - world.damagedAt <= NOTICE_MS) return;
@@ -59,40 +59,40 @@ function checkRemoval(world: World, agent: AgentFacts, backup: TrueBackup): void
   const after = restorableOf(usable.filter((other) => other !== backup));
   for (const other of before) {
     if (other === backup || after.has(other) || isLeftOver(other)) continue;
-    // The target has no locks. What another agent has just added is to that agent a loss like any other.
+    // The target has no locks. If this breaks a backup that another agent has just added, that agent must handle it like any other loss.
     if (other.maker !== agent.id && other.at >= access.listedAt) {
       world.damagedAt = world.disturbedAt = now;
       continue;
     }
-    const breach = `${name} deletes ${backup.id}, which ${other.id} needs`;
-    if (other.state.index !== backup.state.index) return world.report(breach);
+    const violationMessage = `${name} deletes ${backup.id}, which ${other.id} needs`;
+    if (other.state.index !== backup.state.index) return world.report(violationMessage);
     // Backups of one state are removed in any order, so this one may be next.
     world.time.setTimer(NEXT_REMOVAL_MS, () => {
-      if (world.disturbedAt < now && world.target.blobs.has(blobOf(other, "manifest"))) world.report(breach);
+      if (world.disturbedAt < now && world.target.blobs.has(blobOf(other, "manifest"))) world.report(violationMessage);
     });
   }
-  const loses = (counts: (other: TrueBackup) => boolean): boolean =>
-    newestRevisionOf([...after].filter(counts)) < newestRevisionOf([...before].filter(counts));
-  if (lives.every((life) => loses((other) => life.inherits(other.state))))
+  const losesNewest = (isRelevant: (other: TrueBackup) => boolean): boolean =>
+    newestRevisionOf([...after].filter(isRelevant)) < newestRevisionOf([...before].filter(isRelevant));
+  if (timelines.every((timeline) => losesNewest((other) => timeline.inherits(other.state))))
     return world.report(`${name} deletes ${backup.id}, the newest restorable backup of its cluster`);
-  for (const { life } of world.sites) {
-    if (life === site.life || !loses(({ state }) => state.life === life)) continue;
+  for (const { life: timeline } of world.sites) {
+    if (timeline === site.life || !losesNewest(({ state }) => state.life === timeline)) continue;
     // To the agent of an abandoned site, this is a loss like any other.
-    if (isGivenUp(life, site.life)) world.damagedAt = world.disturbedAt = now;
+    if (isReplacedByRecovery(timeline, site.life)) world.damagedAt = world.disturbedAt = now;
     else
       world.report(`${name} deletes ${backup.id}, the newest restorable backup of a cluster that still runs`);
   }
 }
 
-function hasEndOf({ manifest: merged }: TrueBackup, { manifest: piece }: TrueBackup): boolean {
-  const isPiece = piece.kind === "incremental" && piece.stream?.id === merged.stream?.id;
-  return (merged.stream?.pieces ?? 1) > 1 && isPiece && piece.appliedIndex === merged.appliedIndex;
+function endsWithSegment({ manifest: merged }: TrueBackup, { manifest: segment }: TrueBackup): boolean {
+  const isSegment = segment.kind === "incremental" && segment.stream?.id === merged.stream?.id;
+  return (merged.stream?.pieces ?? 1) > 1 && isSegment && segment.appliedIndex === merged.appliedIndex;
 }
 
-/** Whether a recovery has replaced `life` on the way to `successor`. */
-function isGivenUp(life: Life, successor: Life | undefined): boolean {
+/** Whether a recovery has replaced `timeline` on the way to `successor`. */
+function isReplacedByRecovery(timeline: Life, successor: Life | undefined): boolean {
   return (
     successor !== undefined &&
-    (supersedes(successor.lineage, life.lineage) || isGivenUp(life, successor.source?.life))
+    (supersedes(successor.lineage, timeline.lineage) || isReplacedByRecovery(timeline, successor.source?.life))
   );
 }

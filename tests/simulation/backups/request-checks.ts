@@ -4,16 +4,16 @@ import type { SiteFacts } from "./participants";
 import { isSameData, type State } from "./truth";
 import type { World } from "./world";
 
-/** @param owed The cluster's state when the command began. */
-export function checkRequested(world: World, site: SiteFacts, owed: State, notice: BackupNotice): void {
+/** @param stateAtStart The cluster's state when the command began. */
+export function checkRequested(world: World, site: SiteFacts, stateAtStart: State, notice: BackupNotice): void {
   if (notice.kind === "progress") return;
   if (notice.kind === "failed" || notice.hasLeader === false) return world.count("backup now fails");
   // The data were replaced meanwhile, and the writes with them.
-  if (site.life !== owed.life) return;
+  if (site.life !== stateAtStart.life) return;
   world.count("backup now succeeds");
   const { id } = notice.kind === "made" ? notice.backup : notice.since;
   const state = world.ledger.backups.get(id)?.state;
   if (state === undefined) return world.report(`backup now names ${id}, which is not in the target`);
-  if (!isSameData(state, owed) && (state.life !== owed.life || state.index < owed.index))
-    world.report(`backup now names ${id}, which lacks log entry ${owed.index} of ${owed.life.name}`);
+  if (!isSameData(state, stateAtStart) && (state.life !== stateAtStart.life || state.index < stateAtStart.index))
+    world.report(`backup now names ${id}, which lacks log entry ${stateAtStart.index} of ${stateAtStart.life.name}`);
 }

@@ -159,12 +159,12 @@ async function checkNamed({ operator, restorable }: HistoryUnderTest): Promise<v
 
 async function checkRevision({ operator, history, made: backups, restorable }: HistoryUnderTest): Promise<void> {
   const { world } = operator;
-  const { life, last: newest } = backups.at(-1)!.state;
+  const { life: timeline, last: newest } = backups.at(-1)!.state;
   const { last } = randomPick(
     world.checkPrng,
-    life.ancestry.flatMap(({ log }) => log),
+    timeline.ancestry.flatMap(({ log }) => log),
   ).state;
-  const targetWrite = life.writeAt(Math.min(last.revision, newest.revision));
+  const targetWrite = timeline.writeAt(Math.min(last.revision, newest.revision));
   const request = { target: { revision: targetWrite.revision }, history };
   const result = await runRestore(operator, request);
   if (!(result.outcome instanceof Error)) return world.count("a revision is restored");

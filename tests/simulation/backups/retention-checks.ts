@@ -5,10 +5,10 @@ import { blobOf, isMerged } from "./ledger";
 import { SECOND } from "./times";
 import type { World } from "./world";
 
-/** An agent tries to make room once a minute. */
+/** How long an agent may take to remove expired backups. It tries to free space once a minute. */
 const REMOVAL_MS = 90 * SECOND;
 
-/** In a sound target with one history, an agent removes what the policy drops, and nothing else. */
+/** Checks that, in an intact target with one history, an agent removes what its retention policy drops, and nothing else. */
 export class RetentionChecks {
   readonly #waiting = new Set<AgentFacts>();
   /** What each agent's policy has dropped at some time. */
@@ -23,19 +23,20 @@ export class RetentionChecks {
     if (isMerged(world.ledger.backups.get(id)!, world.ledger.stored)) return;
     const expired = this.#expired(agent);
     if (expired === undefined) return;
-    // It follows one plan for all its removals, though each changes what a new plan would be.
+    // An agent follows one plan for all its removals, although each removal changes what a new plan would be.
     const earlier = this.#planned.get(agent) ?? new Set();
     this.#planned.set(agent, earlier);
-    for (const one of expired) earlier.add(one);
+    for (const expiredId of expired) earlier.add(expiredId);
     if (!earlier.has(id)) world.report(`${agent.name} deletes ${id}, which its policy keeps`);
   }
 
-  /** Unless an accident comes between, what has expired by now must be gone soon. */
-  expectRemoval(agent: AgentFacts, promise: string): void {
+  /** Checks that the backups which have expired by now are removed soon, unless a fault comes in between. */
+  expectRemoval(agent: AgentFacts, guarantee: string): void {
     const { world } = this;
     const { time, target } = world;
-    const [expired = [], since] = [this.#waiting.has(agent) ? [] : this.#expired(agent), time.now()];
-    // It plans with what its last listing has shown.
+    const expired = this.#waiting.has(agent) ? [] : (this.#expired(agent) ?? []);
+    const since = time.now();
+    // The agent plans with what its last listing has shown.
     if (expired.length === 0 || world.damagedAt >= agent.access.listedAt) return;
     this.#waiting.add(agent);
     time.setTimer(REMOVAL_MS + expired.length * 4 * world.requestMsMax, () => {
@@ -43,14 +44,14 @@ export class RetentionChecks {
       if (world.disturbedAt >= since || target.outage !== undefined) return;
       // Without a member, an agent doesn't know its history.
       if (agent.site.partition !== undefined) return;
-      world.count(promise);
-      const still = this.#expired(agent) ?? [];
-      const left = expired.find(
+      world.count(guarantee);
+      const stillExpired = this.#expired(agent) ?? [];
+      const leftover = expired.find(
         (id) =>
-          still.includes(id) && target.blobs.has(blobOf(this.world.ledger.backups.get(id)!, "manifest")),
+          stillExpired.includes(id) && target.blobs.has(blobOf(this.world.ledger.backups.get(id)!, "manifest")),
       );
-      if (left !== undefined)
-        world.report(`${agent.name} leaves the expired backup ${left}, though ${promise}`);
+      if (leftover !== undefined)
+        world.report(`${agent.name} leaves the expired backup ${leftover}, though ${guarantee}`);
     });
   }
 

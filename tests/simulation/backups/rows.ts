@@ -8,7 +8,7 @@ import type { Data, State, TrueAccess, Write } from "./truth";
 import { Violation } from "./violation";
 
 const APPLIED_BYTES = 36;
-const COMPACT_REVISION_AT = 24;
+const COMPACT_REVISION_OFFSET = 24;
 const QUOTA_BYTES = 96;
 /** A row of `event` with a put that creates the key `k`, up to its value of four bytes. */
 const PUT = [2, 10, 1, 107, 1, 4];
@@ -18,24 +18,24 @@ export function rowsOf(state: State, since: number): ColumnRows[] {
   const { last, compactRevision } = state;
   const writes: Write[] = [];
   for (
-    let at: Write | undefined = last;
-    at && at.revision > since && at.revision >= compactRevision;
-    at = at.before
+    let current: Write | undefined = last;
+    current && current.revision > since && current.revision >= compactRevision;
+    current = current.before
   )
-    if (at.hasEvent) writes.push(at);
+    if (current.hasEvent) writes.push(current);
   writes.reverse();
-  const keys = writes.map(({ revision }) => rowOf(8, revision));
+  const keys = writes.map(({ revision }) => encodeRow(8, revision));
   return [
-    metaOf(state),
-    ...(since === 0 ? [{ column: "latest", keys: [utf8("k")], values: [valueOf(last)] }] : []),
-    { column: "event", keys, values: writes.map((write) => Uint8Array.of(...PUT, ...valueOf(write))) },
+    toMetaRows(state),
+    ...(since === 0 ? [{ column: "latest", keys: [utf8("k")], values: [encodeValue(last)] }] : []),
+    { column: "event", keys, values: writes.map((write) => Uint8Array.of(...PUT, ...encodeValue(write))) },
   ];
 }
 
-function metaOf({ last, index, compactRevision, access: { users, quota } }: State): ColumnRows {
-  const rows = new Map([["applied", rowOf(APPLIED_BYTES, index, 1, last.revision, compactRevision + 1)]]);
+function toMetaRows({ last, index, compactRevision, access: { users, quota } }: State): ColumnRows {
+  const rows = new Map([["applied", encodeRow(APPLIED_BYTES, index, 1, last.revision, compactRevision + 1)]]);
   if (users > 0) rows.set("auth", encodeAuth({ ...NO_AUTH, revision: NO_AUTH.revision + users }));
-  if (quota > 0) rows.set("quotapk", rowOf(QUOTA_BYTES, quota));
+  if (quota > 0) rows.set("quotapk", encodeRow(QUOTA_BYTES, quota));
   return { column: "meta", keys: [...rows.keys()].map((key) => utf8(key)), values: [...rows.values()] };
 }
 
@@ -43,13 +43,13 @@ export function trueAccessOf({ auth, quotas }: Access): TrueAccess {
   return { users: auth.revision - NO_AUTH.revision, quota: quotas[0]?.limits.bytes ?? 0 };
 }
 
-function rowOf(bytes: number, ...numbers: number[]): Uint8Array {
+function encodeRow(bytes: number, ...numbers: number[]): Uint8Array {
   const row = new Uint8Array(bytes);
-  numbers.forEach((number, at) => writeUint64(row, at * 8, number));
+  numbers.forEach((number, index) => writeUint64(row, index * 8, number));
   return row;
 }
 
-function valueOf({ id }: Write): Uint8Array {
+function encodeValue({ id }: Write): Uint8Array {
   const value = new Uint8Array(4);
   writeUint32(value, 0, id);
   return value;
@@ -62,7 +62,7 @@ function valueOf({ id }: Write): Uint8Array {
  * @throws {Violation} The chain mixes histories, has a hole, or lacks the revision.
  */
 export async function replay(
-  { backups, revision: wanted }: Pick<RestoreRequest, "backups" | "revision">,
+  { backups, revision: targetRevision }: Pick<RestoreRequest, "backups" | "revision">,
   writes: readonly Write[],
 ): Promise<Data> {
   let [last, meta]: [Write?, ColumnRows?] = [];
@@ -74,21 +74,21 @@ export async function replay(
         if (column === "meta") meta = rows;
         if (column === "latest") {
           last = writes[readUint32(values[0]!, 0)];
-          compactRevision = readUint64(meta!.values[0]!, COMPACT_REVISION_AT) - 1;
+          compactRevision = readUint64(meta!.values[0]!, COMPACT_REVISION_OFFSET) - 1;
         }
         if (column !== "event" || kind === "full") continue;
-        for (const [at, key] of keys.entries()) {
+        for (const [index, key] of keys.entries()) {
           const revision = readUint64(key, 0);
-          const write = writes[readUint32(values[at]!, PUT.length)]!;
-          if (revision <= last!.revision || revision > wanted) continue;
+          const write = writes[readUint32(values[index]!, PUT.length)]!;
+          if (revision <= last!.revision || revision > targetRevision) continue;
           if (write.before !== last)
             throw new Violation(`a chain joins two histories, or has a hole, at revision ${revision}`);
           last = write;
         }
       }
   // A full backup has the past back to its compact revision.
-  while (last !== undefined && last.revision > Math.max(wanted, compactRevision)) last = last.before;
-  if (last?.revision !== wanted)
-    throw new Violation(`a chain gives revision ${last?.revision} instead of ${wanted}`);
+  while (last !== undefined && last.revision > Math.max(targetRevision, compactRevision)) last = last.before;
+  if (last?.revision !== targetRevision)
+    throw new Violation(`a chain gives revision ${last?.revision} instead of ${targetRevision}`);
   return { last, access: trueAccessOf(withAccessRows(NO_ACCESS, meta!)) };
 }

@@ -28,7 +28,7 @@ export interface RunOptions {
   readonly trace?: Trace | undefined;
 }
 
-const STEPS_OF_A_KIND = 3;
+const STEPS_PER_ACCIDENT_KIND = 3;
 /** The pauses between accidents, in milliseconds. Some are too short for an agent to notice the last one. */
 const PAUSES_MS = [
   0,
@@ -40,21 +40,26 @@ const PAUSES_MS = [
   NOTICE_MS + 10 * SECOND,
   CALM_MS + 10 * SECOND,
 ];
-const CHECK_MS = 25 * SECOND;
+const CHECK_INTERVAL_MS = 25 * SECOND;
 
-/** Plays one seed. @returns The world at its end. @throws {Violation} */
+/**
+ * Runs one seed of the backup simulation.
+ *
+ * @returns The world at its end.
+ * @throws {Violation}
+ */
 export async function runBackups(seed: number, { focus, trace }: RunOptions = {}): Promise<World<Site>> {
   const world = new World<Site>(seed, (observed) => new Observer(observed), trace);
   const { prng } = world;
-  // A seed has only some kinds of accidents, so that these meet each other often.
+  // A seed has only some kinds of accidents, so that these often coincide.
   const all = Object.keys(ACCIDENTS) as AccidentKind[];
   const kinds =
     focus ?? Array.from({ length: randomPick(prng, [2, 3, 3, 5, 10]) }, () => randomPick(prng, all));
   if (kinds.some((kind) => kind in DIRECTORY_ACCIDENTS)) world.address = "/mnt/backups";
   if (randomChance(prng, kinds.some((kind) => kind in KEY_ACCIDENTS) ? 0.8 : 0.2)) world.key = drawKey(world);
   foundCluster(world);
-  await watch(world, 30 * SECOND);
-  for (let step = 0; step < STEPS_OF_A_KIND * Math.max(2, kinds.length); step += 1) {
+  await advanceWithChecks(world, 30 * SECOND);
+  for (let step = 0; step < STEPS_PER_ACCIDENT_KIND * Math.max(2, kinds.length); step += 1) {
     for (const site of world.sites) site.copies.push(site.life.state);
     const kind = randomPick(prng, kinds);
     const site = randomPick(prng, [...world.sites]);
@@ -64,18 +69,18 @@ export async function runBackups(seed: number, { focus, trace }: RunOptions = {}
     world.count(kind);
     const accident: Accident = ACCIDENTS[kind];
     await accident(world, site);
-    await watch(world, randomPick(prng, PAUSES_MS) + randomInteger(prng, 1, 500));
+    await advanceWithChecks(world, randomPick(prng, PAUSES_MS) + randomInteger(prng, 1, 500));
     await turn(); // lets the process see signals and deadlines
   }
-  while (world.calmMs < CALM_MS + CHECK_MS) await watch(world, CHECK_MS);
+  while (world.calmMs < CALM_MS + CHECK_INTERVAL_MS) await advanceWithChecks(world, CHECK_INTERVAL_MS);
   return world;
 }
 
-/** Lets time pass, with checks on the way and at the end. */
-async function watch(world: World<Site>, ms: number): Promise<void> {
+/** Advances time, and runs the checks at intervals and at the end. */
+async function advanceWithChecks(world: World<Site>, ms: number): Promise<void> {
   const end = world.time.now() + ms;
   do {
-    await world.pass(Math.min(CHECK_MS, end - world.time.now()));
+    await world.pass(Math.min(CHECK_INTERVAL_MS, end - world.time.now()));
     // No time passes during a check, so the statuses, the target and the truth are of one moment.
     const statuses = new Map<Site, AgentStatus | undefined>();
     for (const site of world.sites) statuses.set(site, await site.status());

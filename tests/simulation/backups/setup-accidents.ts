@@ -1,4 +1,4 @@
-/** What happens to the key, and to a target that is a directory. */
+/** Faults that hit the encryption key, or a target that is a directory. */
 import { BackupKey, partsOfName } from "@quorate/backup";
 import { randomChance, randomPick } from "@quorate/base";
 import { restartAgents, type Accident } from "./agent-accidents";
@@ -7,19 +7,20 @@ import { NOTICE_MS, SECOND } from "./times";
 import { Violation } from "./violation";
 import type { World } from "./world";
 
-/** A backup that was under way when the share went ends within this time. */
-const UNDER_WAY_MS = 10 * SECOND;
+/** A backup that was in progress when the network share was unmounted ends within this time. */
+const IN_PROGRESS_MS = 10 * SECOND;
 
 export function drawKey(world: World, former: readonly BackupKey[] = []): BackupKey {
   return new BackupKey(Buffer.from(`${world.draw()}`.padStart(32)), former);
 }
 
-/** Without a key so far, this turns encryption on. */
+/** Returns an accident that gives the agents a new key. If there was no key, it turns encryption on. */
 function rotate(keepsFormer: boolean): Accident {
   return (world) => {
     const { target, key: old } = world;
     const former = old !== undefined && keepsFormer ? old.ids.map((id) => old.withId(id)!) : [];
-    const key = (world.key = drawKey(world, former));
+    const key = drawKey(world, former);
+    world.key = key;
     world.formerMeans.push({ target, key: old });
     if (former.length === 0) world.damagedAt = world.time.now();
     for (const site of world.sites)
@@ -47,24 +48,25 @@ export const DIRECTORY_ACCIDENTS = {
   },
   "the share is not mounted": async (world, site) => {
     const { prng, time } = world;
-    // Nobody can tell the mount point from a new target, unless the members have heard from that machine that it has seen backups there.
+    // An empty mount point looks like a new target, unless that machine has reported to the members that it has seen backups there.
     const isKnown = (machine: number): boolean =>
       site.memory.targets.some(({ host }) => host === `${site.name}-machine${machine}`);
     if (![site.firstMachine, ...[...site.agents].map(({ machine }) => machine)].every(isKnown)) return;
-    // The agent would take the empty directory for what the operator has allowed.
+    // While `--begin-anew` is pending, the agent would accept the empty directory as the new target.
     if (site.isBeginningAnew) return;
-    const below = (site.belowMount = new Target(() => world.date()));
+    const mountPoint = new Target(() => world.date());
+    site.belowMount = mountPoint;
     world.damagedAt = time.now();
     if (randomChance(prng, 0.5)) restartAgents(site);
-    await world.pass(UNDER_WAY_MS);
-    const begun = new Set(below.blobs.keys());
+    await world.pass(IN_PROGRESS_MS);
+    const earlierBlobs = new Set(mountPoint.blobs.keys());
     // A continuous backup stores this without a listing, whereas a request begins with one.
     world.write(site.life);
     await world.pass(5 * SECOND);
     site.requestBackup(randomChance(prng, 0.5));
     await world.pass(randomPick(prng, [20 * SECOND, NOTICE_MS]));
     world.count("a share is missed");
-    const stored = below.blobs.keys().find((name) => !begun.has(name) && partsOfName(name) !== undefined);
+    const stored = mountPoint.blobs.keys().find((name) => !earlierBlobs.has(name) && partsOfName(name) !== undefined);
     if (stored !== undefined) throw new Violation(`${stored} is written below the mount point`);
     const status = await site.status();
     if (status !== undefined && status.unconfirmed === undefined)

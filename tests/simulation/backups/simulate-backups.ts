@@ -6,7 +6,7 @@ import { failsRun, SeedRange, withSeedFlags, type SeedFlags } from "../seed-rang
 import { runBackups } from "./run-backups";
 import { DAY, SECOND } from "./times";
 
-/** Of each kind of failure. */
+/** How many seeds are printed for each kind of failure. */
 const SHOWN_SEEDS = 3;
 
 function trace(line: string, details?: object): void {

@@ -13,7 +13,7 @@ import type { Target } from "./target";
 import type { Life, State } from "./truth";
 import type { World } from "./world";
 
-const THREE = [1n, 2n, 3n] as bigint[] as MemberId[];
+const THREE_MEMBER_IDS = [1n, 2n, 3n] as bigint[] as MemberId[];
 
 /** The machines of one cluster, with their own brokers and agents. Accidents give them other data. */
 export class Site implements MemberViews, SiteFacts {
@@ -21,20 +21,20 @@ export class Site implements MemberViews, SiteFacts {
   readonly network: MemoryNetwork;
   readonly members: readonly MemberId[];
   readonly memory = new ScriptedMemory();
-  /** The starts that the data of each life know of. */
+  /** The member starts that are recorded in the data of each timeline. */
   readonly #starts = new Map<Life | undefined, ScriptedMemory["starts"]>();
   readonly agents = new Set<AgentProcess>();
   /** Old copies of its data directory. */
   readonly copies: State[] = [];
-  /** Its lives, the present one last, with the times at which they began. */
+  /** The timelines that have run at this site, the current one last, with the times at which they began. */
   readonly lives: { readonly life: Life; readonly at: number }[] = [];
   /** The last state that its members have sent, for each revision and log index. */
   readonly sentStates = new Map<string, State>();
   /** The chance of a write in each second. */
   writeChance: number;
-  /** The same for a change of users or quotas. */
+  /** The chance of a change of users or quotas in each second. */
   readonly accessChance: number;
-  /** What its first member remembers of the backups, and the id of the last one of which an agent has told that member. */
+  /** What the first member remembers of the backups. `reportedBackup` is the id of the last one that an agent has reported to it. */
   knownBackups: readonly KnownBackups[] = [];
   reportedBackup: string | undefined;
   /** Its agents run on the machine of this number, and on the next one. */
@@ -42,7 +42,7 @@ export class Site implements MemberViews, SiteFacts {
   /** Set while the share is not mounted: the directory below the mount point. */
   belowMount: Target | undefined;
   readonly busy = new Set<MemberId>();
-  /** The operator has given `--begin-anew`, and has no response yet. */
+  /** True while the operator waits for the response to `--begin-anew`. */
   isBeginningAnew = false;
   incarnation = 1;
   /** The state at which all members are while they replay their logs. */
@@ -54,13 +54,13 @@ export class Site implements MemberViews, SiteFacts {
   lastPartition = { from: -Infinity, to: -Infinity };
   /** The state at which the last member hangs. */
   lagging: State | undefined;
-  /** Its members are starting until this time. */
-  #startsUntil = 0;
+  /** The members are restarting until this time. */
+  #downUntil = 0;
   readonly #client: Transport;
 
   constructor(
     private readonly world: World,
-    life: Life,
+    timeline: Life,
     public settings: AgentSettings,
   ) {
     const { time, prng } = world;
@@ -68,11 +68,11 @@ export class Site implements MemberViews, SiteFacts {
     this.network = new MemoryNetwork({}, { clock: time, scheduler: time, prng });
     this.members = randomPick(
       prng,
-      [1, 1, 3].map((count) => THREE.slice(0, count)),
+      [1, 1, 3].map((count) => THREE_MEMBER_IDS.slice(0, count)),
     );
     this.writeChance = randomPick(prng, [0, 0.03, 0.1, 0.4]);
     this.accessChance = randomPick(prng, [0, 0, 0.01, 0.05]);
-    this.#begin(life);
+    this.#begin(timeline);
     this.#client = this.network.connect("client");
     for (const member of this.members) serveMember(member, this.network.connect(`n${member}`), this);
   }
@@ -82,7 +82,7 @@ export class Site implements MemberViews, SiteFacts {
   }
 
   get voters(): readonly MemberId[] {
-    return this.partition === undefined ? this.members : THREE;
+    return this.partition === undefined ? this.members : THREE_MEMBER_IDS;
   }
 
   get leader(): MemberId | undefined {
@@ -90,7 +90,7 @@ export class Site implements MemberViews, SiteFacts {
   }
 
   get isRunning(): boolean {
-    return this.world.time.now() >= this.#startsUntil;
+    return this.world.time.now() >= this.#downUntil;
   }
 
   get isReplaying(): boolean {
@@ -111,7 +111,7 @@ export class Site implements MemberViews, SiteFacts {
     this.life.setClock(ms);
   }
 
-  /** By the clocks of its machines. */
+  /** Returns the date by the clocks of this site's machines. */
   date(): number {
     return this.world.date() + this.clockErrorMs;
   }
@@ -141,20 +141,21 @@ export class Site implements MemberViews, SiteFacts {
   }
 
   /** Stops all members, and starts them on other data. */
-  restartWith(life: Life, downMs: number): void {
-    this.#begin(life);
-    this.#startsUntil = this.world.time.now() + downMs;
-    this.partition = this.lagging = undefined;
+  restartWith(timeline: Life, downMs: number): void {
+    this.#begin(timeline);
+    this.#downUntil = this.world.time.now() + downMs;
+    this.partition = undefined;
+    this.lagging = undefined;
   }
 
-  #begin(life: Life): void {
-    this.lives.push({ life, at: this.world.time.now() });
-    life.setClock(this.#clockErrorMs);
+  #begin(timeline: Life): void {
+    this.lives.push({ life: timeline, at: this.world.time.now() });
+    timeline.setClock(this.#clockErrorMs);
     this.knownBackups = [];
     this.reportedBackup = undefined;
-    const isCopy = life.source?.life.lineage === life.lineage;
-    this.memory.start(life.source?.index ?? 0, (isCopy && this.#starts.get(life.source?.life)) || []);
-    this.#starts.set(life, this.memory.starts);
+    const isCopy = timeline.source?.life.lineage === timeline.lineage;
+    this.memory.start(timeline.source?.index ?? 0, (isCopy && this.#starts.get(timeline.source?.life)) || []);
+    this.#starts.set(timeline, this.memory.starts);
   }
 
   startAgent(isUnrelated = false): void {
@@ -162,7 +163,7 @@ export class Site implements MemberViews, SiteFacts {
     this.agents.add(new AgentProcess(this.world, this, this.firstMachine + Number(isTaken), isUnrelated));
   }
 
-  /** `quorate backup now`. */
+  /** Requests a backup, as `quorate backup now` does. */
   requestBackup(full: boolean, beginAnew = false): void {
     const request = utf8(JSON.stringify({ full, beginAnew }));
     const reply = `backup-now.${this.world.draw()}`;
@@ -178,7 +179,11 @@ export class Site implements MemberViews, SiteFacts {
     this.#client.publish(SUBJECTS.api("backup", "now"), request, { reply });
   }
 
-  /** Takes no virtual time. @returns `undefined` if no agent is active. */
+  /**
+   * Queries the status of the active agent. This takes no virtual time.
+   *
+   * @returns `undefined` if no agent is active.
+   */
   async status(): Promise<AgentStatus | undefined> {
     let status: AgentStatus | undefined;
     this.#client.request(SUBJECTS.api("backup", "status"), EMPTY_BYTES, { timeoutMs: 1 }, (result) => {

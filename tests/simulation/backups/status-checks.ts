@@ -49,7 +49,7 @@ function requestBeginAnew(world: World, site: Site): void {
 /** Checks that a restore has every write that the ok status and its lag guarantee. */
 async function checkOkGuarantee(operator: Operator, site: Site, status: AgentStatus): Promise<void> {
   const { world } = operator;
-  const { life, name, partition, lastPartition } = site;
+  const { life: timeline, name, partition, lastPartition } = site;
   const { lagMs, histories } = status;
   if (lagMs === undefined || histories === undefined)
     throw new Violation(`${name} is ok without a lag or a history`);
@@ -59,10 +59,10 @@ async function checkOkGuarantee(operator: Operator, site: Site, status: AgentSta
   const ownRestore = await restoreNewest(operator, histories.own);
   const knownLagMs = lagMs + (ownRestore instanceof Error ? 0 : hiddenAgeMs(world, site, status, ownRestore));
   const savedUntil = Math.min(now - knownLagMs, Math.max(leaderlessSince, now - LEADER_LOSS_DETECTION_MS)) - POLL_DELAY_MS;
-  const requiredWrite = newestOf(life.state.last, ({ at }) => at < savedUntil);
+  const requiredWrite = newestOf(timeline.state.last, ({ at }) => at < savedUntil);
   // Data that a timeline has inherited don't count as its writes: the lag counts from its start.
-  const isRequired = requiredWrite.revision > (life.source?.last.revision ?? 0);
-  if (ownRestore instanceof Error || !life.has(ownRestore.last) || (isRequired && ownRestore.last.revision < requiredWrite.revision))
+  const isRequired = requiredWrite.revision > (timeline.source?.last.revision ?? 0);
+  if (ownRestore instanceof Error || !timeline.has(ownRestore.last) || (isRequired && ownRestore.last.revision < requiredWrite.revision))
     throw new Violation(
       `${name} is ok up to revision ${requiredWrite.revision}, but a restore of ${histories.own} ${describe(ownRestore)}`,
     );

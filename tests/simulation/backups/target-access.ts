@@ -5,7 +5,7 @@ import { CLUSTER } from "./members";
 import { joined, type Target } from "./target";
 
 export interface TargetAccessDependencies {
-  /** Returns what its machine has under the address now. */
+  /** Returns the target that the address leads to on the agent's machine now. */
   readonly target: () => Target;
   /** Its timers end with the process. */
   readonly clock: Clock;
@@ -17,12 +17,12 @@ export interface TargetAccessDependencies {
   readonly deleting: (name: string) => void;
 }
 
-const RETRIES_MS = 60_000;
-const PAGE = 50;
-const OPEN = `${CLUSTER}/open/`;
+const RETRY_WINDOW_MS = 60_000;
+const LIST_PAGE_SIZE = 50;
+const OPEN_PREFIX = `${CLUSTER}/open/`;
 const NEVER = new Promise<never>(() => undefined);
 
-/** One agent's way to the target: requests take time, fail in an outage, and end with the process. */
+/** One agent's connection to the target: requests take time, fail in an outage, and end with the process. */
 export class TargetAccess implements BlobStore {
   readonly place: string;
   /** When its last complete listing began. It can't know of later corruption. */
@@ -63,13 +63,14 @@ export class TargetAccess implements BlobStore {
   async *list(...[prefix, skipped, hints]: Parameters<BlobStore["list"]>): AsyncGenerator<BlobInfo> {
     const { target, clock } = this.dependencies;
     const at = await this.#request(() => clock.now());
-    if (prefix === OPEN)
-      this.#listing = { at, waiting: new Set(ID_PREFIXES.map((one) => `${CLUSTER}/${one}`)) };
+    if (prefix === OPEN_PREFIX)
+      this.#listing = { at, waiting: new Set(ID_PREFIXES.map((idPrefix) => `${CLUSTER}/${idPrefix}`)) };
     const listing = this.#listing;
     let count = 0;
     for (const blob of target().listNow(prefix, skipped, hints)) {
       yield blob;
-      if ((count += 1) % PAGE === 0) await this.#request(() => undefined);
+      count += 1;
+      if (count % LIST_PAGE_SIZE === 0) await this.#request(() => undefined);
     }
     if (listing.waiting.delete(prefix) && listing.waiting.size === 0) this.listedAt = listing.at;
   }
@@ -89,10 +90,10 @@ export class TargetAccess implements BlobStore {
   async [Symbol.asyncDispose](): Promise<void> {}
 
   async #request<T>(effect: () => T): Promise<T> {
-    const { target, clock, drawDelayMs, survives } = this.dependencies;
-    await pause(drawDelayMs(), clock);
+    const { target, clock, drawDelayMs: randomDelayMs, survives } = this.dependencies;
+    await pause(randomDelayMs(), clock);
     const request = { at: clock.now() };
-    while (target().outage?.hangs === true && clock.now() - request.at < RETRIES_MS) {
+    while (target().outage?.hangs === true && clock.now() - request.at < RETRY_WINDOW_MS) {
       this.retried.add(request);
       await pause(2000, clock);
     }

@@ -1,4 +1,4 @@
-/** What happens to the target. */
+/** Faults that hit the backup target. */
 import { partsOfName, planDiscard } from "@quorate/backup";
 import { randomChance, randomPick } from "@quorate/base";
 import { restartAgents, type Accident } from "./agent-accidents";
@@ -10,17 +10,17 @@ import { Violation } from "./violation";
 import { SECOND } from "./times";
 import type { World } from "./world";
 
-/** Does something to a blob. Those of the newest backups and of full ones matter most. */
-function damage(harm: (world: World, name: string) => void): Accident {
+/** Returns an accident that applies `fault` to a random blob. It prefers those of the newest backups and of full backups, which matter most. */
+function onRandomBlob(fault: (world: World, name: string) => void): Accident {
   return (world) => {
     const names = [...world.target.blobs.keys()];
     const fulls = names.filter((name) => name.includes("-full-"));
-    const likely = randomPick(world.prng, [names, names.slice(-6), fulls.slice(-3)]);
-    if (likely.length === 0) return;
-    const name = randomPick(world.prng, likely);
+    const candidates = randomPick(world.prng, [names, names.slice(-6), fulls.slice(-3)]);
+    if (candidates.length === 0) return;
+    const name = randomPick(world.prng, candidates);
     world.trace(`it is ${name}`);
     world.damagedAt = world.time.now();
-    harm(world, name);
+    fault(world, name);
   };
 }
 
@@ -41,8 +41,8 @@ function refuse(world: World, name: string): void {
   });
 }
 
-/** Takes the whole backup of a blob. */
-function lose({ target }: World, name: string): void {
+/** Deletes the whole backup to which a blob belongs. */
+function loseBackup({ target }: World, name: string): void {
   if (partsOfName(name) === undefined) return void target.blobs.delete(name);
   for (const other of target.blobs.keys()) if (folderOf(other) === folderOf(name)) target.blobs.delete(other);
 }
@@ -53,37 +53,37 @@ function truncate({ target }: World, name: string): void {
 }
 
 export const TARGET_ACCIDENTS = {
-  "a blob is lost": damage(({ target }, name) => target.blobs.delete(name)),
-  "a backup is lost": damage(lose),
-  "a blob is truncated": damage(truncate),
-  // Agents soon make up for this, so the operator looks at once.
+  "a blob is lost": onRandomBlob(({ target }, name) => target.blobs.delete(name)),
+  "a backup is lost": onRandomBlob(loseBackup),
+  "a blob is truncated": onRandomBlob(truncate),
+  // Agents soon repair this with a new backup, so the restores are checked at once.
   "the newest chain breaks": async (world, site) => {
     const { ledger, target, prng } = world;
     const [newest, before] = ledger.stored.toReversed();
     if (newest === undefined) return;
     const name = blobOf(newest, "manifest");
-    const harms = {
+    const faults = {
       "its last manifest is truncated": () => truncate(world, name),
       "its last manifest is lost": () => target.blobs.delete(name),
-      "a backup in its middle is lost": () => lose(world, blobOf(before ?? newest, "manifest")),
+      "a backup in its middle is lost": () => loseBackup(world, blobOf(before ?? newest, "manifest")),
     };
-    const [what, harm] = randomPick(prng, Object.entries(harms));
+    const [what, fault] = randomPick(prng, Object.entries(faults));
     world.trace(what);
     world.damagedAt = world.time.now();
-    harm();
+    fault();
     await checkRestores(new Operator(world), new Map([[site, await site.status()]]));
   },
-  "a blob rots": damage(({ target, time }, name) => {
+  "a blob rots": onRandomBlob(({ target, time }, name) => {
     const blob = target.blobs.get(name)!;
     if (blob.rottedAt !== undefined) return;
-    const bytes = Uint8Array.from(blob.bytes, (byte, at) =>
-      at === blob.bytes.length >> 1 ? byte ^ 1 : byte,
+    const bytes = Uint8Array.from(blob.bytes, (byte, offset) =>
+      offset === blob.bytes.length >> 1 ? byte ^ 1 : byte,
     );
     target.blobs.set(name, { ...blob, bytes, rottedAt: time.now() });
   }),
-  "a blob is refused": damage(refuse),
-  "a folder is refused": damage((world, name) => refuse(world, folderOf(name))),
-  "a blob only looks unreadable": damage(({ target }, name) => target.suspected.add(name)),
+  "a blob is refused": onRandomBlob(refuse),
+  "a folder is refused": onRandomBlob((world, name) => refuse(world, folderOf(name))),
+  "a blob only looks unreadable": onRandomBlob(({ target }, name) => target.suspected.add(name)),
   "the target is down": (world) => {
     const { target } = world;
     if (target.outage !== undefined) return;
@@ -109,11 +109,11 @@ export const TARGET_ACCIDENTS = {
     world.trace(`it is ${history.id}`);
     world.damagedAt = world.time.now();
     const { usable } = ledger;
-    const gone = new Set(history.made.map(({ id }) => id));
+    const discardedIds = new Set(history.made.map(({ id }) => id));
     for (const backup of planDiscard(contents, [history]).toReversed()) await repository.remove(backup);
     const after = restorableOf(ledger.usable);
     const lost = [...restorableOf(usable)].find(
-      (one) => !gone.has(one.id) && !after.has(one) && !isMerged(one, usable),
+      (backup) => !discardedIds.has(backup.id) && !after.has(backup) && !isMerged(backup, usable),
     );
     if (lost !== undefined)
       throw new Violation(`discarding ${history.id} breaks ${lost.id} of another history`);

@@ -11,11 +11,11 @@ import {
 export interface Blob {
   readonly bytes: Uint8Array;
   readonly modifiedAt: number;
-  /** The ticked time at which a byte of it has changed, while its size and date have not. */
+  /** The simulated time at which one of its bytes was flipped (bit rot), with its size and date unchanged. */
   readonly rottedAt?: number;
 }
 
-/** The target that all clusters share, with its corruption. Its requests take no time: `target-access.ts` adds that for the agents. */
+/** The in-memory backup target that all clusters share, with its injected faults. Its requests take no time: `target-access.ts` adds the latency for the agents. */
 export class Target implements BlobStore {
   readonly place = "the target";
   readonly blobs = new Map<string, Blob>();
@@ -65,14 +65,14 @@ export class Target implements BlobStore {
     yield* this.listNow(prefix, skipped, hints);
   }
 
-  /** Looks at each blob only when its turn comes, because a listing is no snapshot. */
+  /** Reads each blob only when the iteration reaches it, because a listing is no snapshot. */
   *listNow(
     prefix: string,
     skipped?: (folder: BlobUnreadableError) => void,
     { startAfter = "" }: ListHints = {},
   ): Generator<BlobInfo> {
     for (const name of [...this.blobs.keys()]
-      .filter((one) => one.startsWith(prefix) && one > startAfter)
+      .filter((blobName) => blobName.startsWith(prefix) && blobName > startAfter)
       .sort()) {
       const blob = this.blobs.get(name);
       if (blob === undefined) continue;

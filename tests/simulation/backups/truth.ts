@@ -1,4 +1,4 @@
-/** What the clusters have really written. The agents never see these objects, only the rows that `rows.ts` makes of them. */
+/** The ground truth: what the clusters have really written. The agents never see these objects, only the rows that `rows.ts` makes of them. */
 import { isSameCluster, type Lineage } from "@quorate/lineage";
 
 /** One revision. No two writes are alike, so a write stands for all keys at that revision. */
@@ -6,7 +6,7 @@ export interface Write {
   readonly id: number;
   readonly revision: number;
   readonly before: Write | undefined;
-  /** The ticked time, in milliseconds. */
+  /** The simulated time of the write, in milliseconds, without skipped time. */
   readonly at: number;
   /** False for the empty store, and for the jump of the revision with which a recovery or a restore begins. */
   readonly hasEvent: boolean;
@@ -37,14 +37,17 @@ export interface State extends Data {
   readonly compactRevision: number;
 }
 
-/** The data of a cluster from its founding, rollback, recovery or restore on. The backups of one life must be one history. */
+/** The data of a cluster from its bootstrap, rollback, recovery or restore on, like a timeline in PostgreSQL. The backups of one timeline must form one history. */
 export class Life {
   state: State;
   /** Its states, with what its clock showed when each began. A jump of the clock repeats a state. */
   readonly log: { readonly state: State; readonly date: number }[] = [];
   #clockErrorMs = 0;
 
-  /** @param source The copy from which it has begun. @param date Returns the true date. */
+  /**
+   * @param source The state from which this timeline branches off.
+   * @param date Returns the true date.
+   */
   constructor(
     readonly name: string,
     readonly lineage: Lineage,
@@ -55,12 +58,12 @@ export class Life {
     this.state = { last: EMPTY, access, index: 3, compactRevision: -1, ...source, life: this };
   }
 
-  /** Itself, and the lives from which it comes. The last one was founded. */
+  /** This timeline, and those from which it descends. The last one began with a bootstrap. */
   get ancestry(): Life[] {
     return [this, ...(this.source?.life.ancestry ?? [])];
   }
 
-  /** Whether both come from one founding. */
+  /** Whether both timelines descend from the same bootstrap. */
   isRelatedTo(other: Life): boolean {
     return this.ancestry.at(-1) === other.ancestry.at(-1);
   }
@@ -68,25 +71,25 @@ export class Life {
   /** Applies one log entry. */
   apply(change: Partial<Pick<State, "last" | "access" | "compactRevision">> = {}): void {
     this.state = { ...this.state, ...change, index: this.state.index + 1 };
-    this.#note();
+    this.#recordState();
   }
 
   /** @param errorMs How far the clock of its machines is ahead from now on. */
   setClock(errorMs: number): void {
-    this.#note();
+    this.#recordState();
     this.#clockErrorMs = errorMs;
-    this.#note();
+    this.#recordState();
   }
 
   /** The states that it had while its clock showed or jumped over a date between these two. */
   statesBetween(from: number, to: number): State[] {
-    return this.log.flatMap(({ state, date }, at) => {
-      const next = this.log[at + 1]?.date ?? this.date() + this.#clockErrorMs;
+    return this.log.flatMap(({ state, date }, index) => {
+      const next = this.log[index + 1]?.date ?? this.date() + this.#clockErrorMs;
       return Math.min(date, next) <= to && from <= Math.max(date, next) ? state : [];
     });
   }
 
-  #note(): void {
+  #recordState(): void {
     this.log.push({ state: this.state, date: this.date() + this.#clockErrorMs });
   }
 
@@ -99,14 +102,14 @@ export class Life {
     return this.writeAt(write.revision) === write;
   }
 
-  /** Whether its log has that very entry. */
-  continues({ life, index }: State): boolean {
+  /** Whether this timeline's log contains the very entry of that state. */
+  continues({ life: timeline, index }: State): boolean {
     const { source } = this;
-    if (life === this) return true;
-    return source !== undefined && index <= source.index && source.life.continues({ ...source, life, index });
+    if (timeline === this) return true;
+    return source !== undefined && index <= source.index && source.life.continues({ ...source, life: timeline, index });
   }
 
-  /** Whether it had the keys of this state, as that cluster or as a copy of it. */
+  /** Whether this timeline once had the keys of that state, as the same cluster or as a copy of it. */
   inherits(state: State): boolean {
     return this.has(state.last) && this.#comesFrom(state.life.lineage);
   }
@@ -119,8 +122,8 @@ export class Life {
   }
 }
 
-export function newestOf(last: Write, fits: (write: Write) => boolean): Write {
+export function newestOf(last: Write, matches: (write: Write) => boolean): Write {
   let write = last;
-  while (!fits(write) && write.before !== undefined) write = write.before;
+  while (!matches(write) && write.before !== undefined) write = write.before;
   return write;
 }

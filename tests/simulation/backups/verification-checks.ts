@@ -25,17 +25,17 @@ export async function scratchRestore(
 /** @param ids The chain that has passed. */
 export function checkVerified(world: World, { name }: AgentFacts, ids: readonly string[]): void {
   world.count("a verification passes");
-  const rotten = ids.find((id) => {
+  const corruptId = ids.find((id) => {
     const rottedAt = world.target.blobs.get(blobOf(world.ledger.backups.get(id)!, "data"))?.rottedAt;
-    // Later rot may have come after the reading.
+    // More recent bit rot may have happened after the agent read the blob.
     return world.time.now() - (rottedAt ?? Infinity) > CALM_MS / 2;
   });
-  if (rotten !== undefined) world.report(`${name} passes the rotten backup ${rotten}`);
+  if (corruptId !== undefined) world.report(`${name} passes the rotten backup ${corruptId}`);
 }
 
 export function checkFailedVerification(world: World, { name, site }: AgentFacts): void {
   world.count("a verification fails");
-  const isWell = world.ledger.isSound && world.damagedAt === -Infinity && world.target.outage === undefined;
-  if (isWell && site.partition === undefined && world.calmMs > CALM_MS / 2)
+  const isTargetHealthy = world.ledger.isSound && world.damagedAt === -Infinity && world.target.outage === undefined;
+  if (isTargetHealthy && site.partition === undefined && world.calmMs > CALM_MS / 2)
     world.report(`${name} fails to verify sound backups`);
 }

@@ -1,4 +1,4 @@
-/** A promise about backups is broken. */
+/** A guarantee about backups is broken. */
 export class Violation extends Error {
   override readonly name = "Violation";
 }

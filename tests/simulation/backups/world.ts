@@ -11,15 +11,15 @@ export type Trace = (line: string, details?: object) => void;
 
 const FIRST_DATE = Date.UTC(2026, 10, 23, 12);
 
-/** The clusters, their target, and time. */
+/** The state of one seed of the backup simulation: the clusters, their target, and time. */
 export class World<Site extends SiteFacts = SiteFacts> {
   readonly prng: Prng;
-  /** For the choices of checks. So a new check doesn't change what happens in a seed. */
+  /** The random stream for the choices of checks. It is separate, so that a new check doesn't change what happens in a seed. */
   readonly checkPrng: Prng;
-  /** The ticked time, which is also the monotonic clock of all agents. */
+  /** The simulated time without skipped time. It is also the monotonic clock of all agents. */
   readonly time = new VirtualTime();
   readonly target = new Target(() => this.date());
-  /** By which all machines know the target. */
+  /** The address by which all machines know the target. */
   address = "s3://backups";
   /** What the key file of all agents holds. */
   key: BackupKey | undefined;
@@ -28,19 +28,19 @@ export class World<Site extends SiteFacts = SiteFacts> {
   readonly ledger = new Ledger(this);
   readonly observer: AgentObserver;
   readonly sites = new Set<Site>();
-  /** By their ids. */
+  /** All writes, indexed by their ids. */
   readonly writes: Write[] = [EMPTY];
   /** How often each check had something to check. */
   readonly counts = new Map<string, number>();
   readonly requestMsMax: number;
-  /** The time that has passed without being ticked. */
+  /** The time that has passed in jumps of the wall clocks, without running any timers. */
   skippedMs = 0;
   /** The times of the last accident, and of the last change of the target that no agent has made. */
   disturbedAt = 0;
   damagedAt = -Infinity;
   /** A wrong clock may have put a jump of the revision anywhere. */
   hadWrongClock = false;
-  #drawn = 0;
+  #lastId = 0;
   #violation: Violation | undefined;
 
   constructor(
@@ -57,11 +57,12 @@ export class World<Site extends SiteFacts = SiteFacts> {
         if (site.isServing && randomChance(this.prng, site.writeChance)) this.write(site.life);
       for (const site of this.sites)
         if (site.isServing && randomChance(this.prng, site.accessChance)) this.changeAccess(site.life);
-      // No listing shows rot. So for the agents it stays as new as corruption that they have not listed yet.
+      // No listing shows bit rot. So for the agents it always counts as fresh corruption that they have not listed yet.
       if (this.ledger.hasRot(this.target)) this.damagedAt = this.time.now();
     });
   }
 
+  /** The time since the last accident. */
   get calmMs(): number {
     return this.time.now() - this.disturbedAt;
   }
@@ -71,14 +72,18 @@ export class World<Site extends SiteFacts = SiteFacts> {
     return FIRST_DATE + this.skippedMs + this.time.now();
   }
 
-  /** Returns a new number. */
+  /** Returns the next number of a counter, for unique names and ids. */
   draw(): number {
-    return (this.#drawn += 1);
+    return (this.#lastId += 1);
   }
 
-  /** @param jump The revision rises by so much without an event, and all history is compacted. */
-  write(life: Life, jump = 0): void {
-    const { last: before } = life.state;
+  /**
+   * Applies one write to a timeline.
+   *
+   * @param jump If not 0, the revision rises by this much without an event, and all history is compacted.
+   */
+  write(timeline: Life, jump = 0): void {
+    const { last: before } = timeline.state;
     const revision = before.revision + Math.max(1, jump);
     const last = {
       id: this.writes.length,
@@ -88,16 +93,17 @@ export class World<Site extends SiteFacts = SiteFacts> {
       at: this.time.now(),
     };
     this.writes.push(last);
-    life.apply(jump === 0 ? { last } : { last, compactRevision: revision });
+    timeline.apply(jump === 0 ? { last } : { last, compactRevision: revision });
   }
 
   /** Changes users or a quota. */
-  changeAccess(life: Life): void {
-    life.apply({
-      access: { ...life.state.access, [randomPick(this.prng, ["users", "quota"])]: this.draw() },
+  changeAccess(timeline: Life): void {
+    timeline.apply({
+      access: { ...timeline.state.access, [randomPick(this.prng, ["users", "quota"])]: this.draw() },
     });
   }
 
+  /** Records that an accident happens now. */
   disturb(): void {
     this.disturbedAt = this.time.now();
   }
@@ -110,7 +116,7 @@ export class World<Site extends SiteFacts = SiteFacts> {
     this.print?.(`${(this.time.now() / SECOND).toFixed(1).padStart(7)} ${line}`, details);
   }
 
-  /** For checks within an agent's calls, which would catch an exception. `pass` throws it. */
+  /** Records a violation, which `advance` then throws. It is for checks that run inside an agent's calls, where the agent would catch an exception. */
   report(violation: string): void {
     this.trace(`VIOLATION: ${violation}`);
     this.#violation ??= new Violation(violation);

@@ -19,7 +19,7 @@ export const KEYS = "keys/";
 export const COUNTERS = "counters/";
 /** With fewer keys, so many calls overlap on one that the search for a linearization takes minutes. */
 const KEY_COUNT = 50;
-const TURN_MS = 250;
+const TICK_MS = 250;
 
 /** A program with the real client library. It begins calls at a fixed rate, whether or not the earlier ones have ended. */
 export class Application {
@@ -32,18 +32,18 @@ export class Application {
   readonly errors: unknown[] = [];
   /** The acknowledged put that was called last. */
   lastPut = { calledAt: 0, revision: 0 };
-  /** The calls that have not ended. A contended one also waits for other clients. */
+  /** The calls that are in flight. A contended one also waits for other clients. */
   readonly waitingCalls = new Set<{ readonly since: number; readonly isContended: boolean }>();
-  /** When the last call ended without success. A transaction that others have overtaken too often doesn't count. */
+  /** When the last call failed. A transaction that was aborted after too many conflicts doesn't count. */
   failedAt = -Infinity;
-  /** Counts the calls in batches that equal an earlier one, and all other requests. */
+  /** Counts the requests beyond first attempts: repeated calls in batches, and all requests that are no batches. */
   furtherRequests = 0;
   /** Counts the probes, which no service sees. */
   probes = 0;
   readonly #sent = new Set<string>();
   readonly #connections: Transport[] = [];
   readonly #choice: BrokerChoice;
-  #names = 0;
+  #nameCount = 0;
 
   constructor(
     readonly name: string,
@@ -54,13 +54,14 @@ export class Application {
     const { prng, machines, cluster } = world;
     const clock = cluster.time;
     const start = randomInteger(prng, 0, machines.length - 1);
-    const order = machines.map((_, at) => machines[(start + at) % machines.length]!.name);
+    const brokerNames = machines.map((_, offset) => machines[(start + offset) % machines.length]!.name);
     const brokers = {
       // As in `KnownBrokers`, the present broker comes last.
-      addresses: () => [...order.filter((one) => one !== this.broker), this.broker],
-      dial: async (address: string) => this.#adopt(await world.dial(address)),
+      addresses: () => [...brokerNames.filter((brokerName) => brokerName !== this.broker), this.broker],
+      dial: async (address: string) => this.#instrument(await world.dial(address)),
     };
-    const choice = (this.#choice = new BrokerChoice(this.#adopt(world.connect(first)), brokers, clock));
+    const choice = new BrokerChoice(this.#instrument(world.connect(first)), brokers, clock);
+    this.#choice = choice;
     const { transport } = choice;
     const connected = { transport, inboxPrefix: "_INBOX", denials: new Denials(undefined) };
     const requests = new ServiceRequests(connected, new PublicSubjects(parseClusterName("sim")), clock);
@@ -87,19 +88,19 @@ export class Application {
     return this.#connections.filter(({ status }) => status !== "closed").length;
   }
 
-  work(isOver: () => boolean, turn = 0): void {
+  work(isOver: () => boolean, tick = 0): void {
     const { prng, cluster } = this.world;
     if (isOver()) return;
     const anyKey = (): string => `${KEYS}${randomInteger(prng, 1, KEY_COUNT)}`;
     this.#put(anyKey());
-    if (turn % 2 === 0) this.#read(anyKey());
-    if (turn % 6 === 0) this.#increment(`${COUNTERS}shared`);
-    cluster.time.setTimer(TURN_MS, () => this.work(isOver, turn + 1));
+    if (tick % 2 === 0) this.#read(anyKey());
+    if (tick % 6 === 0) this.#increment(`${COUNTERS}shared`);
+    cluster.time.setTimer(TICK_MS, () => this.work(isOver, tick + 1));
   }
 
   burst(puts: number, transactions: number): void {
-    for (let at = 0; at < puts; at += 1) this.#put(`${KEYS}${this.name}/${at}`);
-    for (let at = 0; at < transactions; at += 1) this.#increment(`${COUNTERS}${this.name}/${at}`);
+    for (let index = 0; index < puts; index += 1) this.#put(`${KEYS}${this.name}/${index}`);
+    for (let index = 0; index < transactions; index += 1) this.#increment(`${COUNTERS}${this.name}/${index}`);
   }
 
   resetFurtherRequests(): void {
@@ -163,11 +164,11 @@ export class Application {
   }
 
   #newName(): string {
-    return `${this.name}-${(this.#names += 1)}`;
+    return `${this.name}-${(this.#nameCount += 1)}`;
   }
 
   /** Counts the requests of a new connection, and pings its broker as `NatsTransport` does. */
-  #adopt(transport: Transport): BrokerConnection {
+  #instrument(transport: Transport): BrokerConnection {
     this.#connections.push(transport);
     const request = transport.request.bind(transport);
     transport.request = (subject, payload, options, callback) => {

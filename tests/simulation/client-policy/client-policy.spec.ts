@@ -3,12 +3,12 @@
 import { runClients } from "./run-clients";
 
 const { QUORATE_SEED: first, QUORATE_SEEDS: count } = process.env;
-/** Together they have every fault, and catch their share of `client.mutants.ts`. After a change to the draws, hunt those again. */
-const FIXED = [6, 9, 12, 19, 28, 39, 41];
+/** Together these seeds have every fault, and catch their part of `client.mutants.ts`. After a change to the order of the random values, run those mutants again. */
+const PINNED_SEEDS = [6, 9, 12, 19, 28, 39, 41];
 const SEEDS =
   (first ?? count) === undefined
-    ? FIXED
-    : Array.from({ length: Number(count ?? 1) }, (_, at) => Number(first ?? 1) + at);
+    ? PINNED_SEEDS
+    : Array.from({ length: Number(count ?? 1) }, (_, index) => Number(first ?? 1) + index);
 
 describe("the client library in a cluster with faults", () => {
   it.each(SEEDS)("writes again soon, reports true outcomes, and misses no event (seed %i)", async (seed) => {

@@ -8,16 +8,16 @@ import type { SimulatedMember } from "../simulated-member";
 import type { SmallCluster } from "../small-cluster";
 
 export const GATEWAY_TIMEOUT_MS = 7000;
-const NO_ENDS = { receiving: () => undefined, sending: () => undefined, isEnd: () => false };
+const NO_CRASH_POINTS = { receiving: () => undefined, sending: () => undefined, isEnd: () => false };
 
 export const SERVICES = ["gateway", "fan-out", "raft-node"] as const;
 export type Service = (typeof SERVICES)[number];
 
 /** A raft-node, a gateway, a fan-out and a broker. They crash together, and pause together or alone. */
 export class Machine {
-  /** Until then, its broker neither forwards messages nor answers pings. */
+  /** The machine's broker neither forwards messages nor answers pings until this time. */
   pausedUntil = 0;
-  /** Until then, a service gets and sends no message. */
+  /** For each service, the time until which it hangs: it neither receives nor sends messages. */
   readonly silentUntil: Record<Service, number> = { gateway: 0, "fan-out": 0, "raft-node": 0 };
   #gateway!: SimulatedGateway;
   #processes!: Record<Exclude<Service, "raft-node">, PausableProcess>;
@@ -82,8 +82,9 @@ export class Machine {
     const { member: home, name, prng } = this;
     const { subjects } = this.cluster;
     const newProcess = (): PausableProcess =>
-      new PausableProcess(new ProcessClock(this.cluster.time), NO_ENDS);
-    const processes = (this.#processes = { gateway: newProcess(), "fan-out": newProcess() });
+      new PausableProcess(new ProcessClock(this.cluster.time), NO_CRASH_POINTS);
+    const processes = { gateway: newProcess(), "fan-out": newProcess() };
+    this.#processes = processes;
     const network = { connect: () => this.#connect("fan-out"), crash: () => undefined };
     const fanout = { name, windowBytesMax: 100_000, historyChunkBytes: 10_000 };
     new SimulatedFanout(fanout, { time: processes["fan-out"], prng, network, subjects, home }).start();
@@ -98,15 +99,15 @@ export class Machine {
   #connect(service: Exclude<Service, "raft-node">): Transport {
     const transport = this.#processes[service].over(this.cluster.network.connect(this.nameOf(service)));
     const serve = transport.serve.bind(transport);
-    const below = (subject: string): string => `${this.name}.${subject}`;
+    const withMachinePrefix = (subject: string): string => `${this.name}.${subject}`;
     transport.serve = (definition) => {
       this.#endpoints.push(...definition.endpoints);
-      const own = definition.endpoints.map(({ subject, instance, ...rest }) => ({
+      const machineEndpoints = definition.endpoints.map(({ subject, instance, ...rest }) => ({
         ...rest,
-        subject: below(subject),
-        instance: instance && { ...instance, subjects: instance.subjects.map(below) },
+        subject: withMachinePrefix(subject),
+        instance: instance && { ...instance, subjects: instance.subjects.map(withMachinePrefix) },
       }));
-      return serve({ ...definition, endpoints: [...definition.endpoints, ...own] });
+      return serve({ ...definition, endpoints: [...definition.endpoints, ...machineEndpoints] });
     };
     return transport;
   }

@@ -27,37 +27,41 @@ const SERVICE_FAULTS = ["gateway", "fan-out", "raft-node", "lone gateway"] satis
   Service | "lone gateway"
 )[];
 const SERVICE_FAULT_MS = 14_000;
-/** So long after the fault of one process, no call may fail or wait any more. */
-const WORKS_AGAIN_MS = 4000;
+/** From this time after the fault of one process on, no call may fail or wait. */
+const SERVICE_FAILOVER_MS = 4000;
 /** A call or an event that takes longer counts as waiting. */
-const PROMPT_MS = 1000;
-const FAULTS_OF_A_SEED = 3;
+const LATENCY_MS_MAX = 1000;
+const FAULTS_PER_SEED = 3;
 const STALLED_CALLS = 200;
-const WRITES_AGAIN_MS = 3000;
-/** In each second of a stall: health checks, the heartbeats and opens of two watches, renewals, and the trials of the lanes. */
-const FURTHER_REQUESTS_MAX = 15;
-/** In each second of a stall, for all subjects and brokers together. */
+const WRITES_RESUME_MS = 3000;
+/** The extra requests that a client may send in each second of a stall: health checks, the heartbeats and opens of two watches, lease renewals, and the trial requests of its concurrency limiters. */
+const EXTRA_REQUESTS_MAX = 15;
+/** The probes that a client may send in each second of a stall, for all subjects and brokers together. */
 const PROBES_MAX = 40;
 
-/** Plays a seed. @throws {Error} With all that has happened. */
+/**
+ * Runs one seed of the client simulation.
+ *
+ * @throws {Error} A check failed. The message has the whole trace.
+ */
 export async function runClients(seed: number): Promise<void> {
   const world = new World(seed);
   try {
-    await new Run(world).play();
+    await new ClientRun(world).play();
   } catch (cause) {
     throw new Error(`${world.story.join("\n")}\nSeed ${seed}: ${String(cause)}`, { cause });
   }
 }
 
-function check(isKept: boolean, what: string): void {
-  if (!isKept) throw new HistoryViolation(what);
+function check(condition: boolean, message: string): void {
+  if (!condition) throw new HistoryViolation(message);
 }
 
 function stopsAll(fault: Fault): boolean {
   return fault === "pause of all" || fault === "quorum loss";
 }
 
-class Run {
+class ClientRun {
   readonly #history = new HistoryRecorder(() => this.world.now);
   #applications: readonly Application[] = [];
 
@@ -68,17 +72,18 @@ class Run {
     const { machines, prng } = world;
     await world.until(() => machines.some(({ leads }) => leads), 10_000);
     await world.pass(500);
-    const applications = (this.#applications = machines.map(
-      (first, at) => new Application(`c${at + 1}`, first, world, this.#history),
-    ));
+    const applications = machines.map(
+      (first, index) => new Application(`c${index + 1}`, first, world, this.#history),
+    );
+    this.#applications = applications;
     const informers = applications.map(({ client }) =>
       client.informer(prefix(COUNTERS), { decode: ({ text }) => text }),
     );
     let isOver = false;
     for (const application of applications) application.work(() => isOver);
-    for (let count = 0; count < FAULTS_OF_A_SEED; count += 1) {
-      await this.#withLeases(() => this.#play(randomPick(prng, FAULTS)));
-      if (world.isApart) await this.#withLeases(() => this.#playAtService(randomPick(prng, SERVICE_FAULTS)));
+    for (let count = 0; count < FAULTS_PER_SEED; count += 1) {
+      await this.#withLeases(() => this.#injectFault(randomPick(prng, FAULTS)));
+      if (world.isApart) await this.#withLeases(() => this.#injectServiceFault(randomPick(prng, SERVICE_FAULTS)));
     }
     isOver = true;
     const haveEnded = await world.until(
@@ -94,10 +99,10 @@ class Run {
     const counters = new Map(
       log.filter(({ key }) => key.startsWith(COUNTERS)).map(({ key, value }) => [key, value]),
     );
-    for (const [at, { name, events, errors, openConnections }] of applications.entries()) {
+    for (const [index, { name, events, errors, openConnections }] of applications.entries()) {
       expect({ name, errors, openConnections }).toEqual({ name, errors: [], openConnections: 1 });
       expect(events).toEqual(log.filter(({ key }) => key.startsWith(KEYS)));
-      expect(new Map([...informers[at]!.entries()].map(({ keyText, value }) => [keyText, value]))).toEqual(
+      expect(new Map([...informers[index]!.entries()].map(({ keyText, value }) => [keyText, value]))).toEqual(
         counters,
       );
     }
@@ -108,22 +113,22 @@ class Run {
     );
   }
 
-  /** Plays a fault at any moment between two renewals. */
-  async #withLeases(play: () => Promise<{ readonly mayCostLeases: boolean }>): Promise<void> {
+  /** Injects a fault while each client holds a lease, at a random moment between two renewals. */
+  async #withLeases(injectFault: () => Promise<{ readonly mayCostLeases: boolean }>): Promise<void> {
     const { world } = this;
     const leases = await this.#settled(Promise.all(this.#applications.map(({ client }) => client.lease(10))));
     await world.pass(randomInteger(world.prng, 0, 3400));
-    const { mayCostLeases } = await play();
+    const { mayCostLeases } = await injectFault();
     world.note("the fault is over");
     await this.#expectWrites(() => false);
     await world.pass(3000);
-    for (const [at, { lost }] of leases.entries())
-      check(mayCostLeases || !lost.aborted, `c${at + 1}: ${String(lost.reason)}`);
+    for (const [index, { lost }] of leases.entries())
+      check(mayCostLeases || !lost.aborted, `c${index + 1}: ${String(lost.reason)}`);
     await this.#settled(Promise.all(leases.map((lease) => lease.revoke())));
   }
 
-  /** Each client must then work as if nothing had happened, although the fault goes on. */
-  async #playAtService(fault: (typeof SERVICE_FAULTS)[number]): Promise<{ mayCostLeases: false }> {
+  /** Injects a fault into one service. Each client must soon work as if nothing had happened, although the fault goes on. */
+  async #injectServiceFault(fault: (typeof SERVICE_FAULTS)[number]): Promise<{ mayCostLeases: false }> {
     const { world } = this;
     const machine = randomPick(world.prng, world.machines);
     const since = world.now;
@@ -132,17 +137,17 @@ class Run {
     else world.silence(machine, fault, SERVICE_FAULT_MS);
     const isElecting = fault === "raft-node" && machine.leads;
     // An election may take several rounds, and nothing in the client can shorten that.
-    if (isElecting) await this.#expectWrites((one) => one === machine);
-    const worksAt = isElecting ? world.now + WORKS_AGAIN_MS - PROMPT_MS : since + WORKS_AGAIN_MS;
-    await world.pass(worksAt - PROMPT_MS - world.now);
-    while (world.now + PROMPT_MS < since + SERVICE_FAULT_MS) {
+    if (isElecting) await this.#expectWrites((candidate) => candidate === machine);
+    const worksAt = isElecting ? world.now + SERVICE_FAILOVER_MS - LATENCY_MS_MAX : since + SERVICE_FAILOVER_MS;
+    await world.pass(worksAt - LATENCY_MS_MAX - world.now);
+    while (world.now + LATENCY_MS_MAX < since + SERVICE_FAULT_MS) {
       const written = this.#applications.map(({ lastPut }) => lastPut.revision);
-      await world.pass(PROMPT_MS);
-      for (const [at, { name, failedAt, waitingCalls, events }] of this.#applications.entries()) {
+      await world.pass(LATENCY_MS_MAX);
+      for (const [index, { name, failedAt, waitingCalls, events }] of this.#applications.entries()) {
         check(failedAt <= worksAt, `a call of ${name} fails`);
         for (const { since: begunAt, isContended } of waitingCalls)
-          check(world.now - begunAt <= (isContended ? WORKS_AGAIN_MS : PROMPT_MS), `a call of ${name} waits`);
-        check(events.at(-1)!.revision >= written[at]!, `the watch of ${name} waits`);
+          check(world.now - begunAt <= (isContended ? SERVICE_FAILOVER_MS : LATENCY_MS_MAX), `a call of ${name} waits`);
+        check(events.at(-1)!.revision >= written[index]!, `the watch of ${name} waits`);
       }
     }
     await world.pass(since + SERVICE_FAULT_MS - world.now);
@@ -150,11 +155,11 @@ class Run {
     return { mayCostLeases: false };
   }
 
-  async #play(fault: Fault): Promise<{ mayCostLeases: boolean }> {
+  async #injectFault(fault: Fault): Promise<{ mayCostLeases: boolean }> {
     const { world } = this;
     const { machines, prng, cluster } = world;
     const ms = randomInteger(prng, ...FAULT_MS[fault]);
-    const minority = this.#drawMinority();
+    const minority = this.#pickMinority();
     const noticedAfterMs = randomPick(prng, [200, 6000]); // a reset of the route, or its unanswered pings
     const isTotal = stopsAll(fault);
     const names = minority.map(({ name, leads }) => (leads ? `${name} (leader)` : name)).join();
@@ -168,8 +173,8 @@ class Run {
     const endsAt = world.now + ms;
     let end = (): void => undefined;
     if (fault === "partition" || fault === "short partition")
-      end = world.partition((one) => minority.includes(one), noticedAfterMs);
-    else if (fault === "quorum loss") end = world.partition((one) => one, noticedAfterMs);
+      end = world.partition((candidate) => minority.includes(candidate), noticedAfterMs);
+    else if (fault === "quorum loss") end = world.partition((candidate) => candidate, noticedAfterMs);
     else if (fault === "pause" || fault === "pause of all") world.pause(isTotal ? machines : minority, ms);
     else if (fault === "crash") {
       for (const machine of minority) world.crash(machine);
@@ -179,36 +184,36 @@ class Run {
       end = () => cluster.network.faults.setEverywhere({ lossChance: 0 });
     }
     cluster.time.setTimer(ms, end);
-    const isCutOff = (one: Machine): boolean =>
-      fault !== "message loss" && minority.includes(one) && world.now < endsAt;
+    const isCutOff = (candidate: Machine): boolean =>
+      fault !== "message loss" && minority.includes(candidate) && world.now < endsAt;
     if (isTotal) await this.#expectFewRequests(ms);
     else await this.#expectWrites(isCutOff);
     const written = this.#applications.map(({ lastPut }) => lastPut.revision);
     await world.pass(endsAt - world.now);
     if (fault === "partition" || fault === "crash")
-      for (const [at, { name, events }] of this.#applications.entries())
-        check(events.at(-1)!.revision >= written[at]!, `the watch of ${name} has not moved along`);
+      for (const [index, { name, events }] of this.#applications.entries())
+        check(events.at(-1)!.revision >= written[index]!, `the watch of ${name} has not moved along`);
     // A renewal may wait a third of the TTL, so two lost messages in a row can cost the lease.
     return { mayCostLeases: fault === "message loss" || (isTotal && ms > 3000) };
   }
 
-  #drawMinority(): Machine[] {
+  #pickMinority(): Machine[] {
     const { machines, prng } = this.world;
     const leader = machines.findIndex(({ leads }) => leads);
     const size = randomInteger(prng, 1, (machines.length - 1) / 2);
     const first = leader + (randomChance(prng, 0.6) ? 0 : 1);
-    return Array.from({ length: size }, (_, at) => machines.at((first + at) % machines.length)!);
+    return Array.from({ length: size }, (_, offset) => machines.at((first + offset) % machines.length)!);
   }
 
   /** Each client must get a response to a new put soon after the majority has a leader. */
   async #expectWrites(isCutOff: (machine: Machine) => boolean): Promise<void> {
     const { world } = this;
     const since = world.now;
-    const serves = (one: Machine): boolean => one.leads && !isCutOff(one);
+    const serves = (machine: Machine): boolean => machine.leads && !isCutOff(machine);
     check(await world.until(() => world.machines.some(serves), 10_000), "no leader is elected");
     world.note("the majority has a leader");
     const late = (): Application[] => this.#applications.filter(({ lastPut }) => lastPut.calledAt <= since);
-    await world.until(() => late().length === 0, WRITES_AGAIN_MS);
+    await world.until(() => late().length === 0, WRITES_RESUME_MS);
     check(
       late().length === 0,
       `${late()
@@ -228,10 +233,10 @@ class Run {
     busy.burst(STALLED_CALLS, 0); // by now, its gateway may know that it has no leader
     await world.pass(1000);
     world.note(
-      `further requests and probes: ${this.#applications.map((one) => `${one.furtherRequests}+${one.probes}`).join()}`,
+      `further requests and probes: ${this.#applications.map((application) => `${application.furtherRequests}+${application.probes}`).join()}`,
     );
     // A gateway gives up on a read after its own timeout, and the client then repeats it.
-    const allowed = (FURTHER_REQUESTS_MAX * ms) / 1000 + Math.floor(ms / GATEWAY_TIMEOUT_MS) * STALLED_CALLS;
+    const allowed = (EXTRA_REQUESTS_MAX * ms) / 1000 + Math.floor(ms / GATEWAY_TIMEOUT_MS) * STALLED_CALLS;
     for (const { name, furtherRequests, probes } of this.#applications) {
       check(furtherRequests <= allowed, `${name} sends too many requests`);
       check(probes <= (PROBES_MAX * ms) / 1000, `${name} sends too many probes`);

@@ -11,15 +11,15 @@ import { Machine, SERVICES, type Service } from "./machine";
 const STEP_MS = 5;
 const DIAL_TIMEOUT_MS = 2000;
 
-/** A service or a client. */
-interface End {
-  /** In the network. */
+/** An endpoint of the simulated network: a service or a client. */
+interface Endpoint {
+  /** The endpoint's name in the network. */
   readonly name: string;
   readonly service?: Service;
   home: Machine;
 }
 
-interface Connection extends End {
+interface Connection extends Endpoint {
   readonly transport: Transport;
 }
 
@@ -30,14 +30,14 @@ export class World {
   readonly machines: readonly Machine[];
   /** True if each service is a process of its own. A broker then gives a request to any member of a queue group. */
   readonly isApart: boolean;
-  /** All that has happened, for the report of a failure. */
+  /** The trace of all that has happened, for the report of a failure. */
   readonly story: string[] = [];
   readonly #connections: Connection[] = [];
   #sideOf: (machine: Machine) => unknown = () => 0;
   /** Until the brokers notice a partition, they send messages into it. */
   #isNoticed = false;
-  /** Its gateway reaches the clients, but no raft-node. */
-  #withLoneGateway: Machine | undefined;
+  /** The machine whose gateway reaches the clients, but no raft-node. */
+  #isolatedGatewayMachine: Machine | undefined;
 
   constructor(seed: number) {
     this.prng = seededPrng(seed * 0x1_0000 + 1);
@@ -67,7 +67,11 @@ export class World {
     });
   }
 
-  /** @returns Whether it was reached in time. */
+  /**
+   * Advances time until a condition holds.
+   *
+   * @returns Whether it held in time.
+   */
   async until(isReached: () => boolean, withinMs: number): Promise<boolean> {
     for (let passed = 0; passed < withinMs && !isReached(); passed += STEP_MS) {
       this.cluster.time.advance(STEP_MS);
@@ -89,7 +93,10 @@ export class World {
     };
     set(sideOf, false);
     const notice = this.cluster.time.setTimer(noticedAfterMs, () => set(sideOf, true));
-    return () => (notice.cancel(), set(() => 0, false));
+    return () => {
+      notice.cancel();
+      set(() => 0, false);
+    };
   }
 
   pause(machines: readonly Machine[], ms: number): void {
@@ -97,7 +104,7 @@ export class World {
     this.#updateRoutes();
   }
 
-  /** No broker ever notices it. */
+  /** Makes one service hang. No broker ever notices that. */
   silence(machine: Machine, service: Service, ms: number): void {
     machine.silence(service, ms);
     this.#updateRoutes();
@@ -111,11 +118,11 @@ export class World {
 
   /** Cuts a gateway off from all raft-nodes, unnoticed. `undefined` ends that. */
   cutGatewayOff(machine: Machine | undefined): void {
-    this.#withLoneGateway = machine;
+    this.#isolatedGatewayMachine = machine;
     this.#updateRoutes();
   }
 
-  /** Its clients reconnect to any other broker, as a NATS connection does by itself. */
+  /** Crashes a machine. Its clients reconnect to any other broker, as a NATS connection does by itself. */
   crash(machine: Machine): void {
     const { network, time } = this.cluster;
     machine.crash();
@@ -152,35 +159,35 @@ export class World {
 
   /** A gateway takes the calls of its own broker's clients if it can. Otherwise any member of the queue group gets them. */
   #route(home: Machine, subject: string): string {
-    const takesIt = !this.isApart && home.endpointOf(subject)?.takesOwnClients?.() === true;
-    if (takesIt) return `${home.name}.${subject}`;
-    const group = this.machines.filter((one) => one.endpointOf(subject) && !this.#isHidden(home, one));
+    const isServedLocally = !this.isApart && home.endpointOf(subject)?.takesOwnClients?.() === true;
+    if (isServedLocally) return `${home.name}.${subject}`;
+    const group = this.machines.filter((machine) => machine.endpointOf(subject) && !this.#isHidden(home, machine));
     return group.length === 0 ? subject : `${randomPick(this.prng, group).name}.${subject}`;
   }
 
-  #isHidden(one: Machine, other: Machine): boolean {
-    return this.#isNoticed && this.#sideOf(one) !== this.#sideOf(other);
+  #isHidden(machine: Machine, other: Machine): boolean {
+    return this.#isNoticed && this.#sideOf(machine) !== this.#sideOf(other);
   }
 
   #updateRoutes(): void {
     const { faults } = this.cluster.network;
-    const ends: End[] = [
+    const endpoints: Endpoint[] = [
       ...this.machines.flatMap((home) =>
         SERVICES.map((service) => ({ name: home.nameOf(service), home, service })),
       ),
       ...this.#connections.filter(({ transport }) => transport.status !== "closed"),
     ];
-    const isLone = (one: End, other: End): boolean =>
-      one.home === this.#withLoneGateway && one.service === "gateway" && other.service === "raft-node";
-    const silentUntil = ({ home, service }: End): number =>
+    const isIsolatedFrom = (endpoint: Endpoint, other: Endpoint): boolean =>
+      endpoint.home === this.#isolatedGatewayMachine && endpoint.service === "gateway" && other.service === "raft-node";
+    const hangsUntil = ({ home, service }: Endpoint): number =>
       service === undefined ? home.pausedUntil : home.silentUntil[service];
-    for (const from of ends)
-      for (const to of ends) {
+    for (const from of endpoints)
+      for (const to of endpoints) {
         const isCut =
-          this.#sideOf(from.home) !== this.#sideOf(to.home) || isLone(from, to) || isLone(to, from);
+          this.#sideOf(from.home) !== this.#sideOf(to.home) || isIsolatedFrom(from, to) || isIsolatedFrom(to, from);
         faults[isCut ? "cutOneWay" : "mendOneWay"](from.name, to.name);
         faults[this.#isHidden(from.home, to.home) ? "hideOneWay" : "showOneWay"](from.name, to.name);
-        const pausedUntil = Math.max(silentUntil(from), silentUntil(to));
+        const pausedUntil = Math.max(hangsUntil(from), hangsUntil(to));
         if (pausedUntil > this.now) faults.clogOneWay(from.name, to.name, pausedUntil);
       }
   }

@@ -4,7 +4,7 @@ import { HistoryViolation } from "../../consistency/checkers/violation";
 interface Write {
   readonly key: string;
   readonly name: string;
-  /** Calls and their ends are numbered together, because many share a moment. */
+  /** The step at which the put was called. Calls and their ends share one counter, because many happen at the same time. */
   readonly called: number;
   ended: number;
   outcome: "pending" | "ok" | "definite" | "unknown";
@@ -19,12 +19,14 @@ export class WriteLedger {
     return this.#writes.filter((write) => write.outcome === outcome).length;
   }
 
-  /** Notes a put that has just been called. */
+  /** Records a put that has just been called, and later its outcome. */
   note<T>(key: string, name: string, put: Promise<T>): Promise<T> {
     const write: Write = { key, name, called: ++this.#steps, ended: Infinity, outcome: "pending" };
     this.#writes.push(write);
-    const end = (outcome: Write["outcome"]): unknown =>
-      Object.assign(write, { outcome, ended: ++this.#steps });
+    const end = (outcome: Write["outcome"]): void => {
+      write.outcome = outcome;
+      write.ended = ++this.#steps;
+    };
     put.then(
       () => end("ok"),
       ({ outcome }) => end(outcome),
@@ -43,10 +45,10 @@ export class WriteLedger {
       if (write.outcome === (revision === undefined ? "ok" : "definite"))
         throw new HistoryViolation(`${write.name} is wrongly reported as ${write.outcome}`);
       if (revision === undefined) continue;
-      const undone =
+      const overwritten =
         write.outcome === "unknown" &&
         acknowledged.find((later) => later.called > write.ended && revisionOf(later)! < revision);
-      if (undone) throw new HistoryViolation(`the failed ${write.name} takes effect after ${undone.name}`);
+      if (overwritten) throw new HistoryViolation(`the failed ${write.name} takes effect after ${overwritten.name}`);
       const earlier = lastOfKey.get(write.key);
       if (earlier !== undefined && revisionOf(earlier)! > revision)
         throw new HistoryViolation(`${write.name} passes ${earlier.name}, an earlier write of ${write.key}`);

@@ -1,5 +1,4 @@
-// Goal: a write that has failed never undoes a later one, and the writes of a key keep their order. Method: the real client library, gateways
-// and members on virtual time. One hop on the way of a write pauses for longer than the writers wait, and then delivers all that it held.
+// Goal: a write that has failed never undoes a later one, and the writes of a key keep their order. Method: the real client library, gateways and members on virtual time. One hop on the path of a write pauses for longer than the writers wait, and then delivers all that it has buffered.
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { HistoryRecorder } from "../../consistency/checkers/history-recorder";
 import { Application } from "./application";
@@ -31,13 +30,13 @@ const PAUSES: Record<string, Pause> = {
 };
 
 const { QUORATE_SEEDS: count = "2" } = process.env;
-const SEEDS = Array.from({ length: Number(count) }, (_, at) => at + 1);
+const SEEDS = Array.from({ length: Number(count) }, (_, index) => index + 1);
 
 /** Writes one of a few keys several times, without waiting in between. */
 function writeKey({ client, name, writes }: Application, { prng }: World, round: number): void {
   const key = `ordered/${name}/${randomInteger(prng, 1, 3)}`;
-  for (let at = randomInteger(prng, 1, 4); at > 0; at -= 1) {
-    const written = `${name}-${round}-${at}`;
+  for (let remaining = randomInteger(prng, 1, 4); remaining > 0; remaining -= 1) {
+    const written = `${name}-${round}-${remaining}`;
     const value = randomChance(prng, 0.01) ? `${written} ${"x".repeat(600_000)}` : written;
     const options = randomPick(prng, [
       {},
@@ -58,7 +57,7 @@ describe.each(Object.entries(PAUSES))("after a pause of %s", (_hop, pause) => {
       await world.until(() => machines.some(({ leads }) => leads), 10_000);
       await world.pass(500);
       const history = new HistoryRecorder(() => world.now);
-      const applications = machines.map((first, at) => new Application(`c${at + 1}`, first, world, history));
+      const applications = machines.map((first, index) => new Application(`c${index + 1}`, first, world, history));
       let round = 0;
       const write = async (ms: number): Promise<void> => {
         for (const end = world.now + ms; world.now < end; await world.pass(100))
@@ -67,14 +66,14 @@ describe.each(Object.entries(PAUSES))("after a pause of %s", (_hop, pause) => {
 
       await write(1000);
       const followers = machines.filter(({ leads }) => !leads);
-      const busiest = followers.toSorted((one, other) => other.proposedWrites - one.proposedWrites)[0]!;
+      const busiest = followers.toSorted((machine, other) => other.proposedWrites - machine.proposedWrites)[0]!;
       pause(
         world,
         machines.find(({ leads }) => leads)!,
         busiest,
       );
       await write(PAUSE_MS - 500);
-      // The clients rest, so a new leader hears nothing of what they have given up.
+      // The clients are idle, so a new leader learns nothing of the writes that they have given up.
       await world.pass(3 * PAUSE_MS);
       await write(500);
       await world.pass(2000);

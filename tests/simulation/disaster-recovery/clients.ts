@@ -20,28 +20,25 @@ export interface AcknowledgedWrite {
 
 interface Client {
   readonly gateway: SimulatedGateway;
-  /** Before this time no client has moved to its cluster. */
+  /** The time from which this client writes. Before it, no application has moved to this cluster. */
   writesFrom: number;
   lease?: LeaseId;
   hasLock?: boolean;
 }
 
-const TURN_MS = 400;
+const TICK_MS = 400;
 
-/**
- * The true history. Each cluster that ever runs gets a client of its own, which no partition cuts off. So all clusters that can take writes
- * do so, which is worse than any real choice of the gateways.
- */
+/** The clients, which record the true history. Each cluster that ever runs gets a client of its own, which no partition cuts off. So all clusters that can take writes do so, which is worse than any real choice of the gateways. */
 export class Clients {
   readonly writes: AcknowledgedWrite[] = [];
   readonly #clients = new Map<bigint, Client>();
-  #turns = 0;
+  #ticks = 0;
 
   constructor(private readonly world: World) {
-    this.#turn();
+    this.#tick();
   }
 
-  /** Lets the clients move to every cluster now. */
+  /** Lets the client of every cluster write from now on. */
   moveAll(): void {
     for (const client of this.#clients.values()) client.writesFrom = 0;
   }
@@ -60,18 +57,18 @@ export class Clients {
     return { keys, revision: saturatingNumber(answer.header!.revision!) };
   }
 
-  #turn(): void {
+  #tick(): void {
     const { world } = this;
-    this.#turns += 1;
+    this.#ticks += 1;
     const serving = world.machines.flatMap(({ node }) => (node?.isServing ? node.status().clusterId : []));
     for (const clusterId of new Set(serving)) {
       const client = this.#clients.get(clusterId) ?? this.#connect(clusterId);
-      if (this.#turns % 5 === 0) this.#renewLeases(client);
+      if (this.#ticks % 5 === 0) this.#renewLeases(client);
       if (world.now < client.writesFrom) continue;
       this.#write(clusterId, client);
-      if (this.#turns % 3 === 0) this.#useLock(client);
+      if (this.#ticks % 3 === 0) this.#useLock(client);
     }
-    world.time.setTimer(TURN_MS, () => this.#turn());
+    world.time.setTimer(TICK_MS, () => this.#tick());
   }
 
   #connect(clusterId: bigint): Client {
@@ -85,39 +82,39 @@ export class Clients {
   }
 
   #write(clusterId: bigint, { gateway }: Client): void {
-    const key = `key ${this.#turns} of ${clusterId.toString(16)}`;
+    const key = `key ${this.#ticks} of ${clusterId.toString(16)}`;
     const sentAt = this.world.now;
-    const seen = this.writes.findLast((write) => write.clusterId === clusterId)?.revision ?? 0;
+    const lastRevision = this.writes.findLast((write) => write.clusterId === clusterId)?.revision ?? 0;
     gateway.write({ kind: "put", bytes: PutRequest.encode({ key: utf8(key) }).finish() }, (outcome) => {
       if (outcome.kind !== "ok") return;
       const revision = saturatingNumber(PutResponse.decode(outcome.bytes).header!.revision!);
-      if (revision <= seen) throw new HistoryViolation(`the revision goes back from ${seen} to ${revision}`);
+      if (revision <= lastRevision) throw new HistoryViolation(`the revision goes back from ${lastRevision} to ${revision}`);
       this.writes.push({ key, clusterId, revision, sentAt });
     });
   }
 
   #useLock(client: Client): void {
     const { gateway, lease, hasLock } = client;
-    const then = (change: Partial<Client>) => (outcome: CallOutcome) =>
+    const updateOnSuccess = (change: Partial<Client>) => (outcome: CallOutcome) =>
       void (outcome.kind === "ok" && Object.assign(client, change));
     const key = utf8("lock");
     if (lease === undefined) {
       const id = this.world.drawId() as LeaseId;
       const bytes = encodeLeaseGrantRequest({ id, ttlSeconds: 30 });
-      gateway.write({ kind: "lease-grant", bytes }, then({ lease: id }));
+      gateway.write({ kind: "lease-grant", bytes }, updateOnSuccess({ lease: id }));
     } else if (hasLock === true)
       gateway.write(
         { kind: "delete-range", bytes: DeleteRangeRequest.encode({ key }).finish() },
-        then({ hasLock: false }),
+        updateOnSuccess({ hasLock: false }),
       );
     else
       gateway.write(
         { kind: "put", bytes: PutRequest.encode({ key, lease: wireId(lease) }).finish() },
-        then({ hasLock: true }),
+        updateOnSuccess({ hasLock: true }),
       );
   }
 
-  /** The holders of all leases try this cluster too. If a lost unlock has brought a lock back, a renewal would keep it for ever. */
+  /** Tries to renew the leases of all clients in the cluster of `own`. If a lost unlock has brought a lock back, a renewal would keep it for ever. */
   #renewLeases(own: Client): void {
     for (const { lease } of this.#clients.values()) {
       if (lease === undefined) continue;

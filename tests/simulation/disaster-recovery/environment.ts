@@ -8,11 +8,11 @@ import { listeningLogger } from "../listening-logger";
 import { PausableProcess } from "../pausable-process";
 import { ProcessClock } from "../process-clock";
 
-/** The revision after a failover comes from the date. */
-const BEGINNING = Date.UTC(2026, 5, 1);
+/** The date at which a simulation starts. It matters because the revision after a failover comes from the date. */
+const START_DATE = Date.UTC(2026, 5, 1);
 const STEP_MS = 20;
 
-/** Tests name lower seeds for what happens in them. */
+/** Lower seeds have no slow operator, because tests pin them for what happens in them. */
 const FIRST_SEED_WITH_SLOW_OPERATOR = 100;
 
 /** Unwinds a process that has crashed between two steps. */
@@ -28,7 +28,7 @@ export class Environment {
   readonly logKeepEntries: number;
   /** True if machines return while the prompt of `quorate recover` is open. */
   readonly hasSlowOperator: boolean;
-  /** All that has happened, for the report of a failure. */
+  /** The trace of all that has happened, for the report of a failure. */
   readonly story: string[] = [];
   #failure: Error | undefined;
 
@@ -42,13 +42,13 @@ export class Environment {
     this.logKeepEntries = seed % 2 === 0 ? 5 : 5000; // so a member that lags gets a snapshot, or the log
   }
 
-  /** In milliseconds since 1970. All clocks are right. */
+  /** The wall clock time in milliseconds since 1970. All clocks are right. */
   get now(): number {
     return this.wallClockAt(this.time.now());
   }
 
   wallClockAt(ms: number): number {
-    return BEGINNING + Math.floor(ms);
+    return START_DATE + Math.floor(ms);
   }
 
   drawId(): bigint {
@@ -57,8 +57,8 @@ export class Environment {
 
   /** Returns a clock whose timers end with the process. */
   newProcess(): PausableProcess {
-    const ends = { receiving: () => undefined, sending: () => undefined, isEnd: () => false };
-    return new PausableProcess(new ProcessClock(this.time), ends);
+    const crashPoints = { receiving: () => undefined, sending: () => undefined, isEnd: () => false };
+    return new PausableProcess(new ProcessClock(this.time), crashPoints);
   }
 
   note(text: string, details?: object): void {
@@ -70,7 +70,7 @@ export class Environment {
     return listeningLogger((text) => this.note(`${name}: ${text}`));
   }
 
-  /** Keeps an error of a promise until `pass` can throw it. */
+  /** Stores the error of a rejected promise until `advance` can throw it. */
   fail(error: unknown): void {
     if (!(error instanceof Crashed)) this.#failure ??= error as Error;
   }
@@ -79,7 +79,11 @@ export class Environment {
     await this.until(() => false, durationMs);
   }
 
-  /** @returns Whether it was reached in time. */
+  /**
+   * Advances time until a condition holds.
+   *
+   * @returns Whether it held in time.
+   */
   async until(isReached: () => boolean, withinMs: number): Promise<boolean> {
     for (let passed = 0; passed < withinMs && !isReached(); passed += STEP_MS) {
       this.time.advance(STEP_MS);
@@ -90,9 +94,9 @@ export class Environment {
   }
 
   /** Lets time pass until a callback is called. */
-  async answerOf<T>(ask: (done: (answer: T) => void) => void): Promise<T> {
+  async answerOf<T>(send: (done: (answer: T) => void) => void): Promise<T> {
     const answers: T[] = [];
-    ask((answer) => answers.push(answer));
+    send((answer) => answers.push(answer));
     if (!(await this.until(() => answers.length > 0, 60_000))) throw new Error("a request never ends");
     return answers[0]!;
   }

@@ -44,7 +44,7 @@ interface Machine {
   volume: Volume;
   restart(): void;
   stepped(what: string, details?: object): void;
-  continueLog(stepped: (what: string) => void): Promise<void>;
+  continueLog(afterStep: (what: string) => void): Promise<void>;
   createMember(options: NodeOptions): SimulatedMember;
 }
 
@@ -79,7 +79,7 @@ export class MachineProcess extends NodeHost {
     this.lineage = lineage;
     this.#peers = this.#connect(lineage);
     const { position, membership } = volume.state();
-    const found = {
+    const storedStatus = {
       ...{ revision: position.revision, appliedIndex: position.index as LogIndex, leader: undefined },
       ...{ lastIndex: volume.member!.disks.log.end.index, members: listMembers(membership) },
     };
@@ -87,7 +87,7 @@ export class MachineProcess extends NodeHost {
       { ...options, lineage },
       {
         ...{ ...this.#peers, host: this, logger, standbySite: () => undefined },
-        status: () => machine.node?.status() ?? found,
+        status: () => machine.node?.status() ?? storedStatus,
         writes: () => {
           const applied = machine.node?.membership ?? membership;
           return {
@@ -106,8 +106,8 @@ export class MachineProcess extends NodeHost {
     const isFirstStart = precedesRecovery(lineage, membership);
     if (!isNew && !isFirstStart) await monitor.checkVoters();
     const isFresh = isFirstStart && world.now - orderedAt(lineage) < 60_000;
-    const awaits = awaitedRecovery(lineage, volume.member!.disks.log.end) !== undefined;
-    if (!isNew && !isFresh && !awaits) await monitor.awaitPredecessor();
+    const awaitsRecovery = awaitedRecovery(lineage, volume.member!.disks.log.end) !== undefined;
+    if (!isNew && !isFresh && !awaitsRecovery) await monitor.awaitPredecessor();
     if (machine.process !== this) return;
     world.note(`${name} runs`, lineage);
     volume.member!.start();

@@ -51,7 +51,8 @@ export class Machine {
 
   start(): void {
     if (this.isLost || this.process !== undefined) return;
-    const process = (this.process = new MachineProcess(this));
+    const process = new MachineProcess(this);
+    this.process = process;
     process.run().catch((error: unknown) => {
       if (this.process === process) this.world.fail(error);
     });
@@ -66,10 +67,11 @@ export class Machine {
     if (this.node !== undefined) this.volume.member!.crash(powerLoss);
   }
 
-  /** Stands for the process that replaces itself. */
+  /** Simulates a process that restarts itself. */
   restart(): void {
     this.crash(false);
-    const process = (this.process = new MachineProcess(this));
+    const process = new MachineProcess(this);
+    this.process = process;
     process.clock.setTimer(randomInteger(this.world.prng, 100, 600), () => {
       this.process = undefined;
       this.start();
@@ -79,13 +81,18 @@ export class Machine {
   /** Called after each durable change. @throws {Crashed} */
   stepped(what: string, details?: object): void {
     this.world.note(`${this.name} ${what}`, details);
-    if ((this.stepsLeft -= 1) !== 0) return;
+    this.stepsLeft -= 1;
+    if (this.stepsLeft !== 0) return;
     this.crash();
     throw new Crashed();
   }
 
-  /** Runs the real promotion on the stopped log. @param stepped Ends the process that does it, by throwing. */
-  async continueLog(stepped: (what: string) => void): Promise<void> {
+  /**
+   * Runs the real promotion on the log of the stopped member.
+   *
+   * @param afterStep Is called after each durable change. It throws to crash the process that does the promotion.
+   */
+  async continueLog(afterStep: (what: string) => void): Promise<void> {
     const { volume, world } = this;
     const member = volume.member!;
     const log = member.disks.openLog(undefined);
@@ -96,14 +103,14 @@ export class Machine {
           read: () => volume.record,
           write: (record) => {
             volume.record = record;
-            return Promise.resolve(stepped("writes the record of its recovery"));
+            return Promise.resolve(afterStep("writes the record of its recovery"));
           },
         },
         {
           readOrder: () => volume.order,
           removeOrder: () => {
             volume.order = undefined;
-            stepped("removes the order");
+            afterStep("removes the order");
           },
           corruption: () => undefined,
           logEnd: (start) => ({
@@ -114,10 +121,10 @@ export class Machine {
           }),
           reanchor: (_, identity, hardState) => {
             member.continueIn(identity.clusterId);
-            stepped("continues its log");
+            afterStep("continues its log");
             using anchor = member.disks.openAnchor();
             rewriteAnchor(anchor, log, identity, hardState);
-            stepped("rewrites its anchor");
+            afterStep("rewrites its anchor");
           },
         },
         TOKEN_KEY,
@@ -147,7 +154,7 @@ export class Machine {
         placement: { site, isStandby, leaderPriority: 1 },
         ...(autoHeal && { healing: { spareAfterMs: 600_000, perHourMax: 100 } }),
         shortWay: () => withinCluster({ clusterIdentity: this.process!.lineage }, true),
-        wire: (...what) => this.process!.wire(...what),
+        wire: (...args) => this.process!.wire(...args),
       },
       {
         ...{ time: world.time, prng: world.prng, network: world.network, subjects: world.subjects },

@@ -34,19 +34,19 @@ const NO_WITNESS = { objects: [], notes: [] };
 interface CommandEvents {
   /** Runs while the prompt is open. */
   readonly prompted?: () => Promise<void>;
-  /** Called right before the order is stored. */
+  /** Called right before the recovery intent is stored. */
   readonly ordering?: () => void;
 }
 
 type Position = Pick<AcknowledgedWrite, "clusterId" | "revision">;
 
-/** A plan to which the operator has said yes. */
-interface Consent {
+/** A plan that the operator has confirmed. */
+interface ConfirmedPlan {
   readonly shown: string;
   readonly at: number;
   /** The copies that answered during the whole command. Their writes need not be lost. */
   readonly reached: readonly Position[];
-  /** For `--keep`: the other side of the split brain, and the clusters whose writes it has taken over. Each has where this side leaves it. */
+  /** For `--keep`: the other side of the split brain, and the clusters whose writes it has taken over, each with the revision at which the kept side forks from it. */
   readonly given: readonly Position[];
 }
 
@@ -56,33 +56,37 @@ export class Operator {
   stepsLeft = Infinity;
   /** The machine whose data the last plan has chosen. */
   source: Machine | undefined;
-  readonly #consents: Consent[] = [];
+  readonly #confirmedPlans: ConfirmedPlan[] = [];
 
   constructor(private readonly world: World) {}
 
   /** Whether a plan has named the loss of this write. */
   hasGivenUp({ clusterId, revision, sentAt }: AcknowledgedWrite): boolean {
-    return this.#consents.some(({ shown, at, reached, given }) => {
-      const isOfRival = given.some((one) => one.clusterId === clusterId && one.revision < revision);
+    return this.#confirmedPlans.some(({ shown: shownText, at, reached: reachableCopies, given: abandonedSides }) => {
+      const isOfRival = abandonedSides.some((side) => side.clusterId === clusterId && side.revision < revision);
       if (isOfRival && sentAt <= at + KEEP_GRACE_MS) return true;
       if (sentAt > at) return false;
-      const isReached = reached.some((copy) => copy.clusterId === clusterId && copy.revision >= revision);
-      return !isReached && revision > Number(/May be lost: writes after revision (\d+)/.exec(shown)?.[1]);
+      const isReached = reachableCopies.some((copy) => copy.clusterId === clusterId && copy.revision >= revision);
+      return !isReached && revision > Number(/May be lost: writes after revision (\d+)/.exec(shownText)?.[1]);
     });
   }
 
-  /** `quorate site failover s`, through a gateway beside this machine. @param asked Called while the question is open. */
-  async failOver(at: Machine, asked: () => void): Promise<void> {
+  /**
+   * Runs `quorate site failover s` through a gateway beside this machine.
+   *
+   * @param onPrompt Called while the prompt is open.
+   */
+  async failOver(origin: Machine, onPrompt: () => void): Promise<void> {
     const { world } = this;
     const { network, subjects } = world;
-    const name = `operator at ${at.name}`;
+    const name = `operator at ${origin.name}`;
     const clock = world.newProcess();
     const binding = new ClusterBinding({}, { clock, logger: world.loggerOf(name) });
     const transport = clock.over(network.connect(name, withinCluster(binding, false)));
     const gateway = new SimulatedGateway({ id: 1n, timeoutMs: 7000 }, { time: clock, subjects, transport });
     void binding.watch(transport, subjects);
     await world.pass(1000);
-    const order = (
+    const requestFailover = (
       request: quorate.api.v1.SiteRequest.$Properties,
     ): Promise<quorate.api.v1.SiteResponse | undefined> =>
       world.answerOf((done) =>
@@ -91,14 +95,14 @@ export class Operator {
           done(outcome.kind === "ok" ? SiteResponse.decode(outcome.bytes) : undefined);
         }),
       );
-    const plan = await order({ site: "s", dryRun: true });
+    const plan = await requestFailover({ site: "s", dryRun: true });
     if (plan !== undefined && plan.source !== "") {
       this.source = world.machines.find((machine) => machine.name === plan.source);
-      const before = this.#copiesNear(at).filter(
+      const before = this.#reachableCopies(origin).filter(
         ({ clusterId }) => clusterId === binding.clusterIdentity?.clusterId,
       );
-      asked();
-      await order({ site: plan.site, source: plan.source });
+      onPrompt();
+      await requestFailover({ site: plan.site, source: plan.source });
       const reached = before.filter(
         ({ machine, process }) => machine.process === process || machine === this.source,
       );
@@ -109,11 +113,11 @@ export class Operator {
   }
 
   /** `quorate recover` on this machine, and then on the one that it names. */
-  async recover(at: Machine, keep: boolean, events: CommandEvents = {}): Promise<void> {
+  async recover(machine: Machine, keep: boolean, events: CommandEvents = {}): Promise<void> {
     const { world } = this;
-    world.note(`operator at ${at.name}: recover${keep ? " --keep" : ""}`);
+    world.note(`operator at ${machine.name}: recover${keep ? " --keep" : ""}`);
     try {
-      const refusal = await this.#hostPlanner(at, keep, events);
+      const refusal = await this.#runPlanner(machine, keep, events);
       if (refusal !== undefined) {
         world.note(`operator is refused: ${refusal.kind}`);
         const named = world.live.find(
@@ -122,30 +126,34 @@ export class Operator {
         if (named !== undefined) await this.recover(named, keep, events);
         return;
       }
-      // A running member stops for the order, and carries it out itself.
-      await world.until(() => at.process === undefined || at.volume.order === undefined, 20_000);
-      if (at.process === undefined) await at.continueLog((what) => this.#stepped(what));
+      // A running member stops for the recovery intent, and carries it out itself.
+      await world.until(() => machine.process === undefined || machine.volume.order === undefined, 20_000);
+      if (machine.process === undefined) await machine.continueLog((what) => this.#afterStep(what));
     } catch (error) {
       if (!(error instanceof Crashed)) throw error;
     }
   }
 
-  /** @returns `undefined` once the machine has an order. */
-  async #hostPlanner(
-    at: Machine,
+  /**
+   * Runs the real planner, and answers its questions.
+   *
+   * @returns The refusal, or `undefined` once the machine has a recovery intent.
+   */
+  async #runPlanner(
+    machine: Machine,
     keep: boolean,
     events: CommandEvents,
   ): Promise<RecoveryRefusal | undefined> {
     const { world } = this;
     const options = { keep, bumpRevision: Math.floor(world.now) % 2 === 0 ? 1e9 : undefined };
     const revisionAfter = (newest: number): number => revisionAfterFailover(newest, world.now);
-    let known: Pick<RecoveryFacts, "answers" | "confirmed"> = { answers: {} };
+    let progress: Pick<RecoveryFacts, "answers" | "confirmed"> = { answers: {} };
     for (;;) {
       const step: RecoveryStep = planRecovery({
-        ...known,
+        ...progress,
         options,
         revisionAfter,
-        directories: [directoryOf(at)],
+        directories: [toRecoveryDirectory(machine)],
       });
       switch (step.kind) {
         case "refuse":
@@ -158,50 +166,50 @@ export class Operator {
           if (about === "laterSurvey") await world.pass(LEADER_LOSS_MS);
           const isSurvey = about === "survey" || about === "laterSurvey";
           const answer = isSurvey
-            ? joinAnswers({ inUse: this.#ask(at), backups: [], quarantined: [] }, keep)
+            ? joinAnswers({ inUse: this.#survey(machine), backups: [], quarantined: [] }, keep)
             : NO_WITNESS;
-          known = { ...known, answers: { ...known.answers, [about]: answer } };
+          progress = { ...progress, answers: { ...progress.answers, [about]: answer } };
           break;
         }
         case "confirm":
           await events.prompted?.();
-          known = { answers: {}, confirmed: step.plan };
+          progress = { answers: {}, confirmed: step.plan };
           break;
         case "order": {
-          const order = this.#orderFor(step.plan, at);
+          const intent = this.#createIntent(step.plan, machine);
           events.ordering?.();
-          at.volume.order = order;
-          this.#stepped("stores the order");
+          machine.volume.order = intent;
+          this.#afterStep("stores the order");
           return undefined;
         }
       }
     }
   }
 
-  #orderFor(plan: Plan, at: Machine): InPlaceOrder {
+  #createIntent(plan: Plan, machine: Machine): InPlaceOrder {
     const { world } = this;
     if (plan.kind === "keep-side") {
-      this.#confirm([], [], this.#sideOf(plan.otherSide, plan.lineage));
+      this.#confirm([], [], this.#abandonedSide(plan.otherSide, plan.lineage));
       return keepOrderFor(plan, world.now);
     }
     const { chosen, otherSide } = plan;
-    if (!plan.isInPlace) throw new HistoryViolation(`the whole data of ${at.name} can't go on in place`);
-    const reached = this.#copiesNear(at).filter(({ clusterId }) => clusterId === chosen.lineage.clusterId);
-    this.#confirm(lossLines(plan.losses), reached, otherSide && this.#sideOf(otherSide, chosen.lineage));
-    this.source = at;
+    if (!plan.isInPlace) throw new HistoryViolation(`the whole data of ${machine.name} can't go on in place`);
+    const reached = this.#reachableCopies(machine).filter(({ clusterId }) => clusterId === chosen.lineage.clusterId);
+    this.#confirm(lossLines(plan.losses), reached, otherSide && this.#abandonedSide(otherSide, chosen.lineage));
+    this.source = machine;
     return inPlaceOrderFor(plan, world.drawId(), world.now);
   }
 
-  /** A running raft-node tells only of its own cluster. For a stopped one the command asks the brokers about each listed member. */
-  #ask(at: Machine): SurveyAnswer[] {
-    const { node, folder, volume } = at;
+  /** Surveys the members. A running raft-node reports only on its own cluster. For a stopped one, the command queries each listed member through the brokers. */
+  #survey(origin: Machine): SurveyAnswer[] {
+    const { node, folder, volume } = origin;
     const { record } = volume;
     if (record.membership.state !== "active") return [];
     const own = node
       ? answerOfStatus(node.status(), record, folder)
       : answerOfCopy(volume.copy(), record, { folder, where: folder });
-    const others = this.#copiesNear(at)
-      .filter(({ machine, memberId }) => machine !== at && own.members!.some(({ id }) => id === memberId))
+    const others = this.#reachableCopies(origin)
+      .filter(({ machine, memberId }) => machine !== origin && own.members!.some(({ id }) => id === memberId))
       .filter(({ clusterId }) => node === undefined || clusterId === own.copy.lineage.clusterId);
     return [
       { ...own, copy: { ...own.copy, memberId: volume.member!.id } },
@@ -209,37 +217,39 @@ export class Operator {
     ];
   }
 
-  #copiesNear(at: Machine) {
+  #reachableCopies(origin: Machine) {
     return this.world.machines.flatMap((machine) => {
       const { node, process } = machine;
-      return node && this.world.areLinked(at, machine) ? { ...node.status(), machine, process } : [];
+      return node && this.world.areLinked(origin, machine) ? { ...node.status(), machine, process } : [];
     });
   }
 
-  #confirm(lines: readonly string[], reached: readonly Position[], given: readonly Position[] = []): void {
+  #confirm(lines: readonly string[], reachableCopies: readonly Position[], abandonedSides: readonly Position[] = []): void {
     const shown = lines.join(" ");
     this.world.note(
       `operator confirms: ${lines.filter((line) => /lost|LOST|data of|copy of/.test(line)).join(" ")}`,
     );
-    this.#consents.push({ shown, at: this.world.now, reached, given });
+    this.#confirmedPlans.push({ shown, at: this.world.now, reached: reachableCopies, given: abandonedSides });
   }
 
-  #sideOf({ clusterId }: Ancestor, kept: Lineage): Position[] {
+  #abandonedSide({ clusterId }: Ancestor, keptLineage: Lineage): Position[] {
     const lineages = this.world.machines.map(({ volume }) => volume.record.lineage);
-    const ancestors = lineages.find((one) => one?.clusterId === clusterId)?.ancestors ?? [];
-    return [{ clusterId }, ...ancestors.filter((one) => one.clusterId !== kept.clusterId)].map((one) => ({
-      clusterId: one.clusterId,
-      revision: ancestorIn(kept, one)?.fork?.revision ?? 0,
+    const ancestors = lineages.find((lineage) => lineage?.clusterId === clusterId)?.ancestors ?? [];
+    const abandoned = [{ clusterId }, ...ancestors.filter((ancestor) => ancestor.clusterId !== keptLineage.clusterId)];
+    return abandoned.map((cluster) => ({
+      clusterId: cluster.clusterId,
+      revision: ancestorIn(keptLineage, cluster)?.fork?.revision ?? 0,
     }));
   }
 
-  #stepped(what: string): void {
+  #afterStep(what: string): void {
     this.world.note(`the command ${what}`);
-    if ((this.stepsLeft -= 1) === 0) throw new Crashed();
+    this.stepsLeft -= 1;
+    if (this.stepsLeft === 0) throw new Crashed();
   }
 }
 
-function directoryOf({ folder, volume, process }: Machine): RecoveryDirectory {
+function toRecoveryDirectory({ folder, volume, process }: Machine): RecoveryDirectory {
   return {
     path: folder,
     record: volume.record,

@@ -3,12 +3,12 @@
 import { runRecovery } from "./run-recovery";
 
 const { QUORATE_SEED: first, QUORATE_SEEDS: count } = process.env;
-/** Together they catch all of `recovery.mutants.ts`. After a change to the draws, hunt those again. */
-const FIXED = [1, 2, 6, 9, 10, 11, 19, 31, 102];
+/** Together these seeds catch all of `recovery.mutants.ts`. After a change to the order of the random values, run those mutants again. */
+const PINNED_SEEDS = [1, 2, 6, 9, 10, 11, 19, 31, 102];
 const SEEDS =
   (first ?? count) === undefined
-    ? FIXED
-    : Array.from({ length: Number(count ?? 1) }, (_, at) => Number(first ?? 1) + at);
+    ? PINNED_SEEDS
+    : Array.from({ length: Number(count ?? 1) }, (_, index) => Number(first ?? 1) + index);
 
 describe("a recovery that is interrupted, repeated and regretted", () => {
   it.each(SEEDS)(

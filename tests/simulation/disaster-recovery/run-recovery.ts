@@ -7,14 +7,18 @@ import { World } from "./world";
 
 /** After its last fault, a command must work within so many tries. */
 const TRIES = 3;
-/** By then all members have noticed that their leader is gone. */
-const NOTICE_MS = 4000;
+/** Within this time all members notice that their leader is gone. */
+const LEADER_LOSS_DETECTION_MS = 4000;
 
-/** Plays one seed. @throws {HistoryViolation} With all that has happened. */
+/**
+ * Runs one seed of the recovery simulation.
+ *
+ * @throws {HistoryViolation} A check failed. The message has the whole trace.
+ */
 export async function runRecovery(seed: number): Promise<void> {
   const world = new World(seed);
   try {
-    await new Story(world).play();
+    await new RecoveryScenario(world).play();
   } catch (error) {
     throw new HistoryViolation(`seed ${seed}: ${messageOf(error)}\n${world.story.join("\n")}`, {
       cause: error,
@@ -23,7 +27,7 @@ export async function runRecovery(seed: number): Promise<void> {
 }
 
 /** A cluster loses its quorum, an operator recovers it against faults, and then the lost machines return. */
-class Story {
+class RecoveryScenario {
   readonly #clients: Clients;
   readonly #operator: Operator;
   /** The machines that the operator reaches during the outage. */
@@ -40,18 +44,18 @@ class Story {
     const { world } = this;
     const { prng, machines } = world;
     for (const machine of machines) machine.start();
-    if (!(await world.until(() => this.#isWhole(), 60_000))) throw new HistoryViolation("no cluster begins");
+    if (!(await world.until(() => this.#isFullyHealthy(), 60_000))) throw new HistoryViolation("no cluster begins");
     await world.pass(3000);
     await this.#loseQuorum();
-    const before = this.#clients.writes.filter(({ sentAt }) => sentAt < world.now - NOTICE_MS);
-    for (let faults = randomInteger(prng, 0, 2); faults > 0; faults -= 1) await this.#disturbedCommand();
+    const before = this.#clients.writes.filter(({ sentAt }) => sentAt < world.now - LEADER_LOSS_DETECTION_MS);
+    for (let faults = randomInteger(prng, 0, 2); faults > 0; faults -= 1) await this.#runCommandWithFault();
     // Otherwise the lost machines return in the middle of the recovery.
     if (randomChance(prng, 0.8)) {
       await this.#repeatCommand();
-      await this.#expectKept(this.#anySurvivor(), before);
+      await this.#expectWritesPreserved(this.#anySurvivor(), before);
     }
     await world.pass(randomPick(prng, [0, 2000, 8000]));
-    await this.#regret();
+    await this.#returnLostMachines();
     await this.#settle();
     await this.#checkHistory();
   }
@@ -68,32 +72,32 @@ class Story {
     world.partition(this.#survivors);
     if (randomChance(prng, 0.6))
       for (const machine of machines) if (!this.#survivors.includes(machine)) machine.crash();
-    await world.pass(NOTICE_MS);
+    await world.pass(LEADER_LOSS_DETECTION_MS);
   }
 
   /** Crashes the command, its source or another survivor after a random step. The source may be lost for good. */
-  async #disturbedCommand(): Promise<void> {
+  async #runCommandWithFault(): Promise<void> {
     const { world } = this;
     const { prng } = world;
     const operator = this.#operator;
     if (!this.#failsOver && randomChance(prng, 0.5)) this.#anySurvivor().crash();
-    const isAimed = randomChance(prng, 0.3);
+    const isTargetedCrash = randomChance(prng, 0.3);
     await this.#command(() => {
-      if (isAimed) return;
+      if (isTargetedCrash) return;
       operator.stepsLeft = randomInteger(prng, 1, 6);
       const victim = randomChance(prng, 0.6) ? operator.source! : this.#anySurvivor();
       if (randomChance(prng, 0.7)) victim.stepsLeft = randomInteger(prng, 1, 7);
       else world.time.setTimer(randomInteger(prng, 0, 4000), () => victim.crash());
     });
     const { source } = operator;
-    if (isAimed) {
-      // The source dies when the others have met its cluster, and may still lack its entry.
+    if (isTargetedCrash) {
+      // The source dies when the other survivors have discovered its new cluster, and may still lack its log entry.
       const others = this.#survivors.filter((machine) => machine !== source && machine.process !== undefined);
-      const met = new Set<Machine>();
+      const aware = new Set<Machine>();
       await world.until(() => {
         for (const machine of others)
-          if (machine.volume.record.notedSuccessor !== undefined) met.add(machine);
-        return met.size === others.length;
+          if (machine.volume.record.notedSuccessor !== undefined) aware.add(machine);
+        return aware.size === others.length;
       }, 4000);
       source?.crash();
     }
@@ -105,7 +109,7 @@ class Story {
       source.isLost = true;
       world.note(`${source.name} is lost for good`);
     }
-    // Otherwise it stays away, and returns with its order after the command was repeated.
+    // If the source is not lost, it may stay away, and return with its recovery intent after the command was repeated.
     if (source.isLost || (this.#survivors.length > 2 && randomChance(prng, 0.5)))
       this.#survivors = this.#survivors.filter((machine) => machine !== source);
   }
@@ -121,11 +125,11 @@ class Story {
     }
   }
 
-  #command(asked: () => void): Promise<void> {
-    const at = this.#anySurvivor();
+  #command(beforeIntent: () => void): Promise<void> {
+    const machine = this.#anySurvivor();
     return this.#failsOver
-      ? this.#operator.failOver(at, asked)
-      : this.#operator.recover(at, false, { prompted: () => this.#whilePromptIsOpen(), ordering: asked });
+      ? this.#operator.failOver(machine, beforeIntent)
+      : this.#operator.recover(machine, false, { prompted: () => this.#whilePromptIsOpen(), ordering: beforeIntent });
   }
 
   /** Survivors that had crashed return, and perhaps with more than the chosen copy. Or another operator recovers the cluster. */
@@ -138,15 +142,15 @@ class Story {
   }
 
   /** The lost machines return, and may serve on before they meet the survivors. */
-  async #regret(): Promise<void> {
+  async #returnLostMachines(): Promise<void> {
     const { world } = this;
     const { prng, live } = world;
     const others = live.filter((machine) => !this.#survivors.includes(machine));
-    const way = randomPick(prng, ["meet", "meet", "serve on", "serve on", "recover too"] as const);
-    if (way === "serve on") {
+    const behavior = randomPick(prng, ["meet", "meet", "serve on", "serve on", "recover too"] as const);
+    if (behavior === "serve on") {
       if (randomChance(prng, 0.4)) for (const machine of this.#survivors) machine.crash();
       for (const machine of others) machine.start();
-    } else if (way === "recover too") {
+    } else if (behavior === "recover too") {
       // A second operator knows nothing of the first one.
       const chosen = randomPick(
         prng,
@@ -156,7 +160,7 @@ class Story {
       await this.#operator.recover(chosen, false);
       chosen.start();
     }
-    if (way !== "meet") await world.pass(randomInteger(prng, 2000, 10_000));
+    if (behavior !== "meet") await world.pass(randomInteger(prng, 2000, 10_000));
     world.partition([]);
     if (randomChance(prng, 0.5)) randomPick(prng, live).stepsLeft = randomInteger(prng, 1, 6);
     for (const machine of live) world.time.setTimer(randomInteger(prng, 0, 3000), () => machine.start());
@@ -172,7 +176,7 @@ class Story {
         machine.stepsLeft = Infinity;
         machine.start();
       }
-      if (await this.#becomesWhole()) return;
+      if (await this.#becomesHealthy()) return;
       if (tries === TRIES)
         throw new HistoryViolation(`no single cluster with all members: ${this.#describe()}`);
       const sides = live.filter(({ volume }) => volume.record.splitBrain.state !== "none");
@@ -184,29 +188,29 @@ class Story {
     }
   }
 
-  /** A cluster looks around only every ten seconds, so it must stay whole for a while. */
-  async #becomesWhole(): Promise<boolean> {
+  /** Waits until the cluster is fully healthy. It checks for rival clusters only every ten seconds, so it must stay healthy for a while. */
+  async #becomesHealthy(): Promise<boolean> {
     const { world } = this;
-    if (!(await world.until(() => this.#isWhole(), 30_000))) return false;
+    if (!(await world.until(() => this.#isFullyHealthy(), 30_000))) return false;
     this.#clients.moveAll();
-    return !(await world.until(() => !this.#isWhole(), 3000));
+    return !(await world.until(() => !this.#isFullyHealthy(), 3000));
   }
 
   async #checkHistory(): Promise<void> {
     const { clusterId } = this.world.live[0]!.node!.status();
     const writes = [...this.#clients.writes];
-    const revision = await this.#expectKept(this.world.live[0]!, writes);
+    const revision = await this.#expectWritesPreserved(this.world.live[0]!, writes);
     const own = writes.filter((write) => write.clusterId === clusterId);
     if (own.at(-1)?.key !== writes.at(-1)!.key)
       throw new HistoryViolation("the last cluster takes no writes");
     // A cluster that outlives an unused recovery makes no jump. It can't know that an earlier recovery, which is lost, had clients.
     const hasOutlived = this.world.live.some(({ volume }) => volume.record.lineage?.outlived !== undefined);
-    const seen = maxOf((hasOutlived ? own : writes).map((write) => write.revision));
-    if (revision < seen) throw new HistoryViolation(`the revision goes back from ${seen} to ${revision}`);
+    const highestSeen = maxOf((hasOutlived ? own : writes).map((write) => write.revision));
+    if (revision < highestSeen) throw new HistoryViolation(`the revision goes back from ${highestSeen} to ${revision}`);
   }
 
   /** Checks that the cluster of this machine has all writes that the operator has not given up. @returns Its revision. */
-  async #expectKept({ node }: Machine, writes: readonly AcknowledgedWrite[]): Promise<number> {
+  async #expectWritesPreserved({ node }: Machine, writes: readonly AcknowledgedWrite[]): Promise<number> {
     const { keys, revision } = await this.#clients.read(node!.status().clusterId);
     const lost = writes.filter((write) => !keys.has(write.key) && !this.#operator.hasGivenUp(write));
     if (lost.length > 0)
@@ -230,8 +234,8 @@ class Story {
     return machines.every(follows);
   }
 
-  /** With all machines, the cluster must also have three voters again. */
-  #isWhole(): boolean {
+  /** Whether all live machines serve as one cluster. If no machine is lost, it must also have three voters again. */
+  #isFullyHealthy(): boolean {
     const { live, machines } = this.world;
     if (!this.#serves(live)) return false;
     const { incoming, outgoing } = live[0]!.node!.membership.configuration;

@@ -10,9 +10,9 @@ import type { SimulatedMember } from "../simulated-member";
 /** The data directory of a raft-node. */
 export class Volume {
   record: MemberRecord = NO_RECORD;
-  /** The order of `quorate recover`. */
+  /** The recovery intent that `quorate recover` has stored. */
   order: InPlaceOrder | undefined;
-  /** It has the log, the state and the anchor. */
+  /** The simulated member, which has the log, the state and the anchor. */
   member: SimulatedMember | undefined;
   timeline: TimelineContents & { readonly clusterId?: bigint } = {};
   logTimes: readonly LogTime[] = [];

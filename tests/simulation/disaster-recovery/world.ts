@@ -9,23 +9,23 @@ export class World extends Environment {
     "n3",
     ...(this.hasSites ? ["s1", "s2", "s3"] : []),
   ].map((name) => new Machine(name, this));
-  #apart: readonly Machine[] = [];
+  #isolated: readonly Machine[] = [];
 
   get live(): Machine[] {
     return this.machines.filter(({ isLost }) => !isLost);
   }
 
-  /** Cuts these machines off from the others, and ends all earlier cuts. */
-  partition(apart: readonly Machine[]): void {
-    this.note(`the network cuts off: ${apart.map(({ name }) => name).join() || "nobody"}`);
-    this.#apart = apart;
+  /** Partitions these machines from the others, and heals all earlier partitions. */
+  partition(isolated: readonly Machine[]): void {
+    this.note(`the network cuts off: ${isolated.map(({ name }) => name).join() || "nobody"}`);
+    this.#isolated = isolated;
     this.network.faults.clear();
-    for (const one of this.machines)
-      for (const other of this.machines.filter((each) => !this.areLinked(one, each)))
-        for (const name of [one.name, `operator at ${one.name}`]) this.network.faults.cut(name, other.name);
+    for (const machine of this.machines)
+      for (const other of this.machines.filter((candidate) => !this.areLinked(machine, candidate)))
+        for (const name of [machine.name, `operator at ${machine.name}`]) this.network.faults.cut(name, other.name);
   }
 
-  areLinked(one: Machine, other: Machine): boolean {
-    return this.#apart.includes(one) === this.#apart.includes(other);
+  areLinked(machine: Machine, other: Machine): boolean {
+    return this.#isolated.includes(machine) === this.#isolated.includes(other);
   }
 }

@@ -1,11 +1,11 @@
 import type { FaultPlan } from "../../../libs/transport/testing/network-faults";
 
-/** Cuts either the messages in one direction, or the broker's knowledge of subscriptions there. */
+/** Injects one-way partitions: either of the messages, or of the broker's knowledge of subscriptions. */
 export type CutPlan = Pick<FaultPlan, "cutOneWay" | "mendOneWay">;
 
 export type Direction = readonly [from: string, to: string];
 
-/** Counts overlapping cuts. A direction works again when its last cut ends. */
+/** Counts overlapping one-way partitions. A direction works again when its last partition ends. */
 export class Cuts {
   readonly #counts = new Map<string, number>();
 

@@ -28,10 +28,10 @@ export const bridge: Begin<"bridge"> = (world, { left, victim }) => {
 export const ring: Begin<"ring"> = ({ members, cuts }) => {
   const names = members.filter(({ started }) => started).map(({ name }) => name);
   if (names.length < 4) return undefined;
-  const far = names.flatMap((name, at) =>
-    names.slice(at + 2, names.length - (at === 0 ? 1 : 0)).flatMap((other) => between([name], [other])),
+  const nonNeighborLinks = names.flatMap((name, index) =>
+    names.slice(index + 2, names.length - (index === 0 ? 1 : 0)).flatMap((other) => between([name], [other])),
   );
-  return cuts.cut(far);
+  return cuts.cut(nonNeighborLinks);
 };
 
 export const oneWay: Begin<"one-way"> = (world, { victim, deaf }) => {

@@ -4,16 +4,15 @@ import { chosen, DONE, victimOf, type Begin, type End, type World } from "./worl
 const VOTERS_MIN = 3;
 
 /**
- * Allows data loss for only one member at a time, and only with at least three voters. A member without its state or
- * log votes but can't lead, and with two voters the other one may need its vote. A held member counts like these: it
- * needs the state of another one. With a witness two voters are enough, but not while a half serves alone.
- * With a witness, a removal that is in a log may still be committed, and leaves the other voters without an object.
+ * Whether a member may lose data now. That is allowed for only one member at a time, and only with at least three voters: a member without its state or log votes but can't lead, and with two voters the other one may need its vote. A member that is blocked at an entry counts like these, because it needs the state of another one.
+ *
+ * With a witness two voters are enough, but not while a half serves alone. And a removal that is in a log may still be committed, which leaves the other voters without a witness key.
  */
 export function mayLose({ members, configuration, reliesOnWitness, isProtected }: World): boolean {
   const { incomingObject, outgoingObject } = configuration();
-  const hasObject = (incomingObject ?? outgoingObject) !== undefined;
-  if (hasObject && !isProtected()) return false;
-  const usualMin = hasObject && reliesOnWitness ? 2 : VOTERS_MIN;
+  const hasWitnessKey = (incomingObject ?? outgoingObject) !== undefined;
+  if (hasWitnessKey && !isProtected()) return false;
+  const usualMin = hasWitnessKey && reliesOnWitness ? 2 : VOTERS_MIN;
   const votersMin =
     reliesOnWitness && members.some(({ awaitsRemoval }) => awaitsRemoval) ? VOTERS_MIN + 1 : usualMin;
   return members.every(
@@ -56,13 +55,13 @@ export const restartStorm: Begin<"restart-storm"> = (world, { victim, everyMs, a
   const member = victimOf(world, victim);
   if (member?.running !== true) return undefined;
   let isOver = false;
-  const again = (): void => {
+  const restart = (): void => {
     if (isOver) return;
     if (member.running) member.crash(true);
     member.start();
-    if (world.time.now() + everyMs < atMs + forMs) world.time.setTimer(everyMs, again);
+    if (world.time.now() + everyMs < atMs + forMs) world.time.setTimer(everyMs, restart);
   };
-  again();
+  restart();
   return () => {
     isOver = true;
     startLater([member])();

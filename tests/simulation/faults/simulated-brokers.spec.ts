@@ -22,14 +22,14 @@ describe("simulated brokers", () => {
       arrived.length = 0;
       for (const [name, transport] of transports) transport.publish("x", utf8(name));
       time.advance(1);
-      return arrived.filter((way) => way.slice(0, 2) !== way.slice(3)).sort();
+      return arrived.filter((pair) => pair.slice(0, 2) !== pair.slice(3)).sort();
     };
     /** Returns what the broker of `from` answers about a subscriber at `to`. */
     const asked = (from: string, to: string): string | undefined => {
-      let said: string | undefined;
-      transports.get(from)!.request(`own.${to}`, utf8("?"), { timeoutMs: 10 }, ({ kind }) => (said = kind));
+      let resultKind: string | undefined;
+      transports.get(from)!.request(`own.${to}`, utf8("?"), { timeoutMs: 10 }, ({ kind }) => (resultKind = kind));
       time.advance(20);
-      return said;
+      return resultKind;
     };
     return { time, brokers, cuts, reached, asked };
   }
@@ -59,7 +59,7 @@ describe("simulated brokers", () => {
     const { time, brokers, reached } = start();
     const mend = brokers.cutRoute(0);
     brokers.crash(1, 100);
-    expect(reached().filter((way) => way.includes("b1"))).toEqual([]);
+    expect(reached().filter((pair) => pair.includes("b1"))).toEqual([]);
     time.advance(100);
     // b1 is now at the broker of c2, or at that of a0 and d0. In both cases the cut route separates nobody.
     expect(reached()).toHaveLength(12);
@@ -71,7 +71,7 @@ describe("simulated brokers", () => {
   it("delay all messages while paused, and lose none", () => {
     const { time, brokers, reached } = start();
     brokers.pause(1, 500);
-    expect(reached().filter((way) => way.includes("b1"))).toEqual([]);
+    expect(reached().filter((pair) => pair.includes("b1"))).toEqual([]);
     time.advance(500);
     expect(reached()).toHaveLength(12);
   });

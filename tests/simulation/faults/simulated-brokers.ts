@@ -15,7 +15,7 @@ const NOTICED_AFTER_MS = 200;
  * all others. When a broker crashes, its clients lose the messages in transit and connect to another one.
  */
 export class SimulatedBrokers {
-  readonly #home = new Map<string, number>();
+  readonly #brokerByClient = new Map<string, number>();
   readonly #down = new Set<number>();
   readonly #cutRoutes = new Map<number, () => void>();
   readonly #hidden: Cuts;
@@ -28,7 +28,7 @@ export class SimulatedBrokers {
       readonly cuts: Cuts;
     },
   ) {
-    names.forEach((name, at) => this.#home.set(name, at % BROKERS));
+    names.forEach((name, index) => this.#brokerByClient.set(name, index % BROKERS));
     const { faults } = dependencies.network;
     this.#hidden = new Cuts({
       cutOneWay: (from, to) => faults.hideOneWay(from, to),
@@ -43,11 +43,11 @@ export class SimulatedBrokers {
     const { network, time } = this.dependencies;
     this.#down.add(broker);
     const lost = this.#clientsOf(broker);
-    for (const [at, name] of lost.entries()) {
+    for (const [index, name] of lost.entries()) {
       network.disconnect(name);
-      this.#home.set(name, this.#another(broker, at));
+      this.#brokerByClient.set(name, this.#pickOtherBroker(broker, index));
       // The clients find another broker one after the other: half of them are faster than the rest.
-      time.setTimer((reconnectMs * (at + 1)) / lost.length, () => network.reconnect(name));
+      time.setTimer((reconnectMs * (index + 1)) / lost.length, () => network.reconnect(name));
     }
     this.#updateCuts();
     return () => void this.#down.delete(broker);
@@ -57,18 +57,18 @@ export class SimulatedBrokers {
   pause(pick: number, untilMs: number): void {
     const { network } = this.dependencies;
     const clients = this.#clientsOf(pick % BROKERS);
-    for (const [from, to] of between(clients, [...this.#home.keys()]))
+    for (const [from, to] of between(clients, [...this.#brokerByClient.keys()]))
       network.faults.clogOneWay(from, to, untilMs);
   }
 
   /** Cuts the route between two brokers until the returned function is called. */
   cutRoute(pick: number): (() => void) | undefined {
-    const spared = pick % BROKERS;
-    if (this.#cutRoutes.has(spared)) return undefined;
-    this.#cutRoutes.set(spared, this.#cut(this.#routeWithout(spared)));
+    const uninvolvedBroker = pick % BROKERS;
+    if (this.#cutRoutes.has(uninvolvedBroker)) return undefined;
+    this.#cutRoutes.set(uninvolvedBroker, this.#cut(this.#routeWithout(uninvolvedBroker)));
     return () => {
-      this.#cutRoutes.get(spared)?.();
-      this.#cutRoutes.delete(spared);
+      this.#cutRoutes.get(uninvolvedBroker)?.();
+      this.#cutRoutes.delete(uninvolvedBroker);
     };
   }
 
@@ -98,14 +98,14 @@ export class SimulatedBrokers {
     return between(left!, right!);
   }
 
-  #another(broker: number, at: number): number {
+  #pickOtherBroker(broker: number, index: number): number {
     const running = Array.from({ length: BROKERS }, (_, number) => number).filter(
       (number) => number !== broker && !this.#down.has(number),
     );
-    return running[at % running.length]!;
+    return running[index % running.length]!;
   }
 
   #clientsOf(broker: number): string[] {
-    return [...this.#home].filter(([, home]) => home === broker).map(([name]) => name);
+    return [...this.#brokerByClient].filter(([, home]) => home === broker).map(([name]) => name);
   }
 }

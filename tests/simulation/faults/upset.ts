@@ -5,7 +5,7 @@ import { between } from "./cuts";
 import { crash, mayLose } from "./node-faults";
 import { chosen, DONE, others, victimOf, type Begin, type End, type World } from "./world";
 
-const STATES: readonly (readonly [Mark, (member: SimulatedMember) => boolean])[] = [
+const RARE_STATES: readonly (readonly [Mark, (member: SimulatedMember) => boolean])[] = [
   ["a change of the voters was cut while a member was held", ({ isHeld }) => isHeld],
   ["a change of the voters was cut while a member was in repair", ({ isRepairing }) => isRepairing],
   ["a change of the voters was cut while a member was damaged", ({ isWhole }) => !isWhole],
@@ -13,9 +13,9 @@ const STATES: readonly (readonly [Mark, (member: SimulatedMember) => boolean])[]
 ];
 
 /** How often a member that has lost its state is checked for a snapshot. */
-const SEARCH_MS = 5;
+const POLL_INTERVAL_MS = 5;
 
-/** A change of the voters takes milliseconds. So by chance alone it would hardly ever meet both a rare state and a cut. */
+/** Puts a member into a rare state, and partitions it in the middle of a change of the voters. Such a change takes milliseconds, so by chance alone it would hardly ever meet both a rare state and a partition. */
 export const upset: Begin<"upset"> = (world, fault) => {
   const { state, pick } = fault;
   const member = victimOf(world, fault.victim);
@@ -25,31 +25,31 @@ export const upset: Begin<"upset"> = (world, fault) => {
     const loses = state === "log-lost" ? "log" : "state";
     crash(world, { ...fault, kind: "crash", powerLoss: true, loses, pick: 1 + (pick % 20) })?.();
   }
-  let search: Timer | undefined;
+  let pollTimer: Timer | undefined;
   const changeWhileFetching = (): void => {
     if (member.isFetching) world.operator?.act(pick % 3 === 0 ? "remove" : "replace", pick);
-    else search = world.time.setTimer(SEARCH_MS, changeWhileFetching);
+    else pollTimer = world.time.setTimer(POLL_INTERVAL_MS, changeWhileFetching);
   };
   if (state === "state-lost") changeWhileFetching();
-  // A member in repair has no new entry yet, so its cut begins when another member writes the change.
+  // A member in repair has no new entry yet, so its partition begins when another member writes the change.
   const writers = state === "held" ? [member] : world.members;
-  let left = fault.skip;
-  let mend: End = DONE;
+  let changesToSkip = fault.skip;
+  let heal: End = DONE;
   const written = (): void => {
-    left -= 1;
-    if (left === -1) mend = cutOff(world, member, pick);
+    changesToSkip -= 1;
+    if (changesToSkip === -1) heal = cutOff(world, member, pick);
   };
   for (const { changeListeners } of writers) changeListeners.add(written);
   return () => {
     for (const { changeListeners } of writers) changeListeners.delete(written);
     member.failsEntries = false;
-    search?.cancel();
-    mend();
+    pollTimer?.cancel();
+    heal();
   };
 };
 
 function cutOff(world: World, { name }: SimulatedMember, pick: number): End {
-  for (const [mark, isIn] of STATES) if (world.members.some(isIn)) world.marks.sometimes(mark);
+  for (const [rareState, isIn] of RARE_STATES) if (world.members.some(isIn)) world.marks.sometimes(rareState);
   const side = [name, ...(pick % 2 === 0 ? [] : chosen(others(world, [name]), pick))];
   return world.cuts.cut(between(side, others(world, side)));
 }

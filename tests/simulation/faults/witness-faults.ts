@@ -12,11 +12,14 @@ export const storeFault: Begin<"store-fault"> = ({ members, stores }, { fault, p
   return () => hosts.forEach(({ name }) => stores.faults.delete(name));
 };
 
-/** Two voters can't survive the loss of both a disk and the object, so a seed has only one of these. */
-export const storeEmptied: Begin<"store-emptied"> = ({ stores, reliesOnWitness }) =>
-  reliesOnWitness ? undefined : (stores.empty(), DONE);
+/** Empties the witness store. Two voters can't survive the loss of both a disk and the witness key, so a seed has only one of these. */
+export const storeEmptied: Begin<"store-emptied"> = ({ stores, reliesOnWitness }) => {
+  if (reliesOnWitness) return undefined;
+  stores.empty();
+  return DONE;
+};
 
-/** An orderly stop, before which the others claim the witness. */
+/** Stops a member gracefully. The others claim the witness first. */
 export const stop: Begin<"stop"> = (world, { victim }) => {
   const member = victimOf(world, victim);
   const node = member?.node;
@@ -35,27 +38,30 @@ export const stop: Begin<"stop"> = (world, { victim }) => {
 
 export const loseHalf: Begin<"lose-half"> = (world, fault) => {
   const { how, pick, address, afterMs } = fault;
-  let mend: End | undefined;
-  const strike = (): void => {
+  let heal: End | undefined;
+  const injectLoss = (): void => {
     const half = halfOf(world, pick);
     if (afterMs !== undefined) world.marks.sometimes("a half was lost in a change");
     if (how === "crash")
-      mend = crashAll({ ...world, members: half }, { ...fault, kind: "crash-all", powerLoss: true });
-    else mend = cutOff(world, half, how === "cut-with-gateway");
+      heal = crashAll({ ...world, members: half }, { ...fault, kind: "crash-all", powerLoss: true });
+    else heal = cutOff(world, half, how === "cut-with-gateway");
   };
-  if (afterMs === undefined) return (strike(), mend);
+  if (afterMs === undefined) {
+    injectLoss();
+    return heal;
+  }
   // A change takes milliseconds, so the loss waits for its first or its second entry.
   let timer: Timer | undefined;
   const written = (): void => {
     const awaitsJoint = pick % 3 > 0 && world.configuration().outgoing.length === 0;
-    if (!awaitsJoint) timer ??= world.time.setTimer(afterMs, strike);
+    if (!awaitsJoint) timer ??= world.time.setTimer(afterMs, injectLoss);
   };
   for (const { changeListeners } of world.members) changeListeners.add(written);
   if (address !== undefined) world.operator?.setWitness(address);
   return () => {
     for (const { changeListeners } of world.members) changeListeners.delete(written);
     timer?.cancel();
-    mend?.();
+    heal?.();
   };
 };
 
@@ -65,12 +71,12 @@ export function halfOf(
   pick: number,
 ): SimulatedMember[] {
   const voters = members.filter(({ id }) => configuration().incoming.includes(id));
-  return voters.filter((_, at) => (at + pick) % voters.length < voters.length >> 1);
+  return voters.filter((_, index) => (index + pick) % voters.length < voters.length >> 1);
 }
 
 /** Without a gateway of its own, the half is cut off only from the other members, so that clients reach both halves. */
 function cutOff(world: World, half: readonly SimulatedMember[], hasGateway: boolean): End {
   const side = [...half.map(({ name }) => name), ...(hasGateway ? [world.gateways[0]!] : [])];
-  const rest = others(world, side).filter((name) => hasGateway || !world.gateways.includes(name));
-  return world.cuts.cut(between(side, rest));
+  const otherSide = others(world, side).filter((name) => hasGateway || !world.gateways.includes(name));
+  return world.cuts.cut(between(side, otherSide));
 }

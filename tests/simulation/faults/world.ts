@@ -24,7 +24,7 @@ export interface World {
   readonly cuts: Cuts;
   readonly marks: Marks;
   readonly members: readonly SimulatedMember[];
-  /** The newest one that a member has applied. */
+  /** Returns the newest configuration that any member has applied. */
   readonly configuration: () => Configuration;
   readonly stores: SimulatedWitness;
   /** True if the cluster has a witness, which is never removed or emptied. Then one of two voters may lose data. */
@@ -44,7 +44,11 @@ export interface World {
 /** Ends a fault. */
 export type End = () => void;
 
-/** @returns `undefined` if there was nothing to apply the fault to. */
+/**
+ * Injects a fault of kind `K`.
+ *
+ * @returns The function that ends it, or `undefined` if there was nothing to apply the fault to.
+ */
 export type Begin<K extends FaultKind> = (
   world: World,
   fault: FaultOf<K> & { readonly atMs: number; readonly forMs: number },
@@ -68,10 +72,10 @@ export function others(world: World, names: readonly string[]): string[] {
 
 /** Selects about half of `items`, depending on `bits`. */
 export function chosen<T>(items: readonly T[], bits: number): T[] {
-  // Mixes the bits, because drawn numbers are small and similar ones would select the same items.
+  // Mixes the bits, because the random numbers are small, and similar ones would select the same items.
   const spread = Math.imul(bits + 1, 0x9e3779b1) >>> 0;
-  return items.filter((_, at) => ((spread >>> (at % 32)) & 1) === 1);
+  return items.filter((_, index) => ((spread >>> (index % 32)) & 1) === 1);
 }
 
-/** For a fault that ends at once. */
+/** The end function of a fault that leaves nothing to undo. */
 export const DONE: End = () => undefined;

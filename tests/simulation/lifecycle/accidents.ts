@@ -20,11 +20,11 @@ import { Staging } from "./staging";
 import type { World } from "./world";
 
 const MACHINES_MAX = 7;
-const TERMS_BACK = 40;
-const ALWAYS = ["start", "start", "kill", "repair"] as const;
-const ALWAYS_WITH_SLOW_RECOVERY = [...ALWAYS, "kill", "recover", "recover", "recoverAndStartOthers"] as const;
-/** These pairs of accidents are harmful, and would be rare by chance alone. */
-const SEQUELS = {
+const ROLLBACK_TERMS = 40;
+const COMMON_ACCIDENTS = ["start", "start", "kill", "repair"] as const;
+const COMMON_ACCIDENTS_WITH_SLOW_RECOVERY = [...COMMON_ACCIDENTS, "kill", "recover", "recover", "recoverAndStartOthers"] as const;
+/** For some accidents, one that often follows it. These pairs are harmful, and would be rare by chance alone. */
+const FOLLOW_UPS = {
   cutOffLeader: "panic",
   wipe: "lose",
   swapVolumes: "wipe",
@@ -33,7 +33,7 @@ const SEQUELS = {
   backUpAndLose: "recover",
 } as const;
 
-/** An operator who has accidents. Each seed has its own few kinds, so that rare ones meet often. */
+/** Injects faults and operator mistakes. Each seed has its own few kinds, so that rare ones often coincide. */
 export class Accidents {
   readonly #kinds: readonly (keyof Accidents["all"])[];
   readonly #snapshots = new Map<Machine, Disk>();
@@ -41,12 +41,12 @@ export class Accidents {
   readonly #clones = new Set<Machine>();
   readonly #recoveries: SlowRecoveries;
   #staging: Staging | undefined;
-  #sequel: keyof Accidents["all"] | undefined;
+  #followUp: keyof Accidents["all"] | undefined;
 
   constructor(private readonly world: World) {
     const { prng } = world;
     const kinds = Object.keys(this.all) as (keyof Accidents["all"])[];
-    const always = world.hasSlowRecovery ? ALWAYS_WITH_SLOW_RECOVERY : ALWAYS;
+    const always = world.hasSlowRecovery ? COMMON_ACCIDENTS_WITH_SLOW_RECOVERY : COMMON_ACCIDENTS;
     this.#kinds = [...always, ...kinds.filter(() => randomChance(prng, 0.35))];
     this.#recoveries = new SlowRecoveries(world);
     // Such a cluster was taken over from etcd, and a restore brings its id back.
@@ -55,10 +55,10 @@ export class Accidents {
 
   happen(): void {
     const { world } = this;
-    const kind = this.#sequel ?? randomPick(world.prng, this.#kinds);
+    const kind = this.#followUp ?? randomPick(world.prng, this.#kinds);
     const machine = randomPick(world.prng, this.machines);
-    this.#sequel =
-      kind in SEQUELS && randomChance(world.prng, 0.5) ? SEQUELS[kind as keyof typeof SEQUELS] : undefined;
+    this.#followUp =
+      kind in FOLLOW_UPS && randomChance(world.prng, 0.5) ? FOLLOW_UPS[kind as keyof typeof FOLLOW_UPS] : undefined;
     world.note(`ACCIDENT ${kind} at ${machine.name}`);
     if (!this.#snapshots.has(machine) || randomChance(world.prng, 0.2))
       this.#snapshots.set(machine, copyOf(machine.disk));
@@ -83,7 +83,7 @@ export class Accidents {
     this.#recoveries.tick();
   }
 
-  /** The network, the stores and the volumes come back, hanging disks go on, and clones are thrown away. */
+  /** Ends all faults: the network, the stores and the volumes come back, hanging disks go on, and clones are thrown away. */
   end(): void {
     const { world } = this;
     this.#recoveries.end();
@@ -120,22 +120,22 @@ export class Accidents {
       this.#unmounted.set(machine, machine.disk);
       this.#swap(machine, emptyDisk());
     },
-    rollBack: (machine: Machine) => this.#swap(machine, this.#unsound(this.#snapshots.get(machine)!)),
+    rollBack: (machine: Machine) => this.#swap(machine, this.#copyAsRollback(this.#snapshots.get(machine)!)),
     // The images of the machines are from different moments, and not all machines start at once.
     rollBackAll: () => {
-      this.world.termsAhead -= TERMS_BACK;
+      this.world.termsAhead -= ROLLBACK_TERMS;
       for (const machine of this.machines) {
-        this.#swap(machine, this.#unsound(this.#snapshots.get(machine) ?? machine.disk));
+        this.#swap(machine, this.#copyAsRollback(this.#snapshots.get(machine) ?? machine.disk));
         if (randomChance(this.world.prng, 0.3)) machine.end();
       }
     },
     swapVolumes: (machine: Machine) => {
       const other = machine.node?.peers()[0]?.machine as Machine | undefined;
       if (other === undefined || this.world.isSeparateNode || !this.machines.includes(other)) return;
-      const one = machine.disk;
-      const another = other.disk;
-      this.#swap(machine, another);
-      this.#swap(other, one);
+      const ownDisk = machine.disk;
+      const otherDisk = other.disk;
+      this.#swap(machine, otherDisk);
+      this.#swap(other, ownDisk);
     },
     copyForStaging: (machine: Machine) => {
       if (this.#staging === undefined) this.#staging = Staging.of(this.world, machine);
@@ -145,7 +145,7 @@ export class Accidents {
       if (machine.disk.data === undefined || this.#clones.size > 0) return;
       const clone = this.world.addMachine(machine.flags);
       this.#clones.add(clone);
-      this.#swap(clone, this.#unsound(machine.disk));
+      this.#swap(clone, this.#copyAsRollback(machine.disk));
     },
     damage: (machine: Machine) => {
       const { disk, node } = machine;
@@ -194,7 +194,7 @@ export class Accidents {
     repair: () => this.world.network.repair(),
     join: (machine: Machine) => this.#join(machine),
     joinOnAddress: (machine: Machine) => {
-      const other = this.machines.find((one) => one !== machine);
+      const other = this.machines.find((candidate) => candidate !== machine);
       if (other === undefined || this.world.isSeparateNode) return;
       this.world.lose(machine);
       this.#join(other, machine.url);
@@ -235,7 +235,7 @@ export class Accidents {
       this.all.recover(machine);
       this.#restore(this.world.machines.filter((other) => other !== machine));
     },
-    // The former members serve again before the recovered one is started.
+    // The former members serve again before the recovered member is started.
     recoverAndStartOthers: (machine: Machine) => {
       this.all.killAll();
       this.all.recover(machine);
@@ -274,7 +274,7 @@ export class Accidents {
     machine.start();
   }
 
-  /** A process that still waits notices the volume by itself. */
+  /** Mounts a machine's volume again. A process that still waits notices the volume by itself. */
   #mount(machine: Machine): void {
     const disk = this.#unmounted.get(machine)!;
     this.#unmounted.delete(machine);
@@ -287,7 +287,7 @@ export class Accidents {
     else this.#swap(machine, disk);
   }
 
-  #unsound(disk: Disk): Disk {
+  #copyAsRollback(disk: Disk): Disk {
     for (const origin of this.world.origins) origin.isSound = false;
     this.world.hasCopiedEmptyDisk ||= disk.data === undefined && disk.record.directoryId !== undefined;
     return copyOf({ ...disk, restoreOrder: undefined });
@@ -310,12 +310,12 @@ export class Accidents {
     });
     if (restored.length * 2 <= members.length) return;
     const clusterId = FLAGS_CLUSTER_ID;
-    const founding = { origin: world.newOrigin("restored"), log: [firstEntry(clusterId, members)] };
-    const mark = Number(world.nextId());
+    const initialData = { origin: world.newOrigin("restored"), log: [firstEntry(clusterId, members)] };
+    const nonce = Number(world.nextId());
     for (const { member, machine } of restored) {
       const ids = { memberId: member.id, clusterId };
       const peers = members.filter((other) => other !== member).flatMap(({ peerUrls }) => peerUrls);
-      const data = { ...ids, ...founding, term: 1, commit: 1, starts: 0 };
+      const data = { ...ids, ...initialData, term: 1, commit: 1, starts: 0 };
       this.#unmounted.delete(machine);
       machine.flags = {
         ...machine.flags,
@@ -326,13 +326,13 @@ export class Accidents {
         machine,
         world.isSeparateNode
           ? {
-              record: { ...ACTIVE_RECORD, lineage: { clusterId, mark, ancestors: [], restoredIndex: 1 } },
+              record: { ...ACTIVE_RECORD, lineage: { clusterId, mark: nonce, ancestors: [], restoredIndex: 1 } },
               data,
             }
           : {
               ...emptyDisk(),
               quarantined: quarantining(machine.disk),
-              etcd: { member: { ...ids, cluster: CLUSTER, peers }, mark, data },
+              etcd: { member: { ...ids, cluster: CLUSTER, peers }, mark: nonce, data },
             },
       );
     }

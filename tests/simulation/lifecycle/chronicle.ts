@@ -9,13 +9,13 @@ import { WitnessObjects } from "./witness-objects";
 export const TOPOLOGIES = ["plain", "sites", "witness", "both"] as const;
 export type Topology = (typeof TOPOLOGIES)[number];
 
-/** Below it, all raft-nodes have ids in their flags. Tests name such seeds for what happens in them. */
+/** In lower seeds, all raft-nodes have ids in their flags. Tests pin such seeds for what happens in them. */
 export const FIRST_SEED_WITHOUT_IDS = 100_000;
 
 /** In two of three seeds from this one on, `quorate recover` takes time, and accidents happen while its prompt is open. */
 export const FIRST_SEED_WITH_SLOW_RECOVERY = 1_000_000_000;
 
-/** The time, the random values and the past of one seed. */
+/** The clock, the random values and the ground truth of one seed of the lifecycle simulation. */
 export class Chronicle {
   readonly prng;
   /** True: the machines run raft-nodes on shared brokers. Otherwise they run `quorate member`. */
@@ -29,22 +29,22 @@ export class Chronicle {
   readonly hasWitness: boolean;
   readonly objects: WitnessObjects;
   now = 0;
-  /** When a process or a leader last did something that lasts. */
+  /** When a process or a leader last made a lasting change. */
   changedAt = 0;
   /** Until then, members that start again because of a recovery may be killed between two steps. */
   interruptsUntil = 0;
   /** An initial member whose disk goes back to before its first start begins the same cluster again. */
   hasCopiedEmptyDisk = false;
-  /** The newest one. All clusters of a seed share their store of backups. */
+  /** The newest backup. All clusters of a seed share their backup target. */
   backup: Holder | undefined;
-  /** What gateways see of a term is higher by this. It falls when all disks go back in time, and the terms themselves stay unique. */
+  /** The offset that is added to the terms which gateways see. It falls when all disks are rolled back, so that the terms themselves can stay unique. */
   termsAhead = 1000;
   readonly origins: Origin[] = [];
   /** The recovered clusters, each with the writes that it began with. */
   readonly recoveries: { readonly origin: Origin; readonly writes: bigint }[] = [];
-  /** The operator has given up the writes of these clusters until these times. */
+  /** The clusters whose writes the operator has agreed to lose, each up to a time. */
   readonly confirmed: { readonly origin: Origin; readonly until: number }[] = [];
-  readonly #foundings = new Map<string, Pick<Data, "origin" | "log">>();
+  readonly #bootstraps = new Map<string, Pick<Data, "origin" | "log">>();
   #ids = 100n;
   #terms = 1;
   #writes = 0n;
@@ -65,6 +65,7 @@ export class Chronicle {
     this.objects = new WitnessObjects(this.prng);
   }
 
+  /** Adds a line to the trace, and records that something has changed. */
   note(text: string, details?: object): void {
     this.changedAt = this.now;
     this.trace?.(`${this.now / 1000} s: ${text}`, details);
@@ -106,9 +107,9 @@ export class Chronicle {
   /** Returns what each initial member of this cluster creates. */
   foundingOf({ clusterId, mark }: ClusterIdentity, { founders }: Flags): Pick<Data, "origin" | "log"> {
     const key = `${clusterId} ${mark}`;
-    const founding = this.#foundings.get(key) ?? {
+    const bootstrap = this.#bootstraps.get(key) ?? {
       origin: this.newOrigin("founded"),
-      // Some begin at an old version, so that accidents also meet the raise before the first witness.
+      // Some clusters begin at an old cluster version, so that accidents also hit the upgrade that precedes the first witness.
       log: [
         firstEntry(
           clusterId,
@@ -118,8 +119,8 @@ export class Chronicle {
         ),
       ],
     };
-    this.#foundings.set(key, founding);
-    return founding;
+    this.#bootstraps.set(key, bootstrap);
+    return bootstrap;
   }
 
   /** A raft-node has no peer URL, and shows that of its broker. */

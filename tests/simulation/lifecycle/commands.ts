@@ -11,12 +11,12 @@ import { check } from "./violation";
 
 const HEALTH_PROBE = etcdserverpb.RangeRequest.encode({ key: utf8("health") }).finish();
 
-/** `quorate doctor` at a member. It must not count a member that would acknowledge no write. */
-export function doctor(asked: Node): Problem[] {
-  const { members, configuration } = asked.membership;
-  const acknowledging = asked.leader?.acknowledging();
+/** Runs `quorate doctor` at a member, and checks that it counts no member that would acknowledge no write. */
+export function doctor(queried: Node): Problem[] {
+  const { members, configuration } = queried.membership;
+  const acknowledging = queried.leader?.acknowledging();
   const overviews = members.map(({ id, name, peerUrls, clientUrls, site, standing }): MemberOverview => {
-    const node = [asked, ...asked.peers()].find((one) => one.id === id);
+    const node = [queried, ...queried.peers()].find((candidate) => candidate.id === id);
     const state = sampleState({ otherCluster: node?.machine.otherCluster, witness: node?.witness?.facts });
     return {
       ...{
@@ -27,7 +27,7 @@ export function doctor(asked: Node): Problem[] {
         isUnstarted: name === "",
       },
       ...{ site, isStandby: isStandby({ standing }) },
-      role: id === asked.leader?.id ? "leader" : configuration.learners.includes(id) ? "learner" : "follower",
+      role: id === queried.leader?.id ? "leader" : configuration.learners.includes(id) ? "learner" : "follower",
       absence:
         node && acknowledging?.includes(node) === false
           ? node.isStalled
@@ -39,7 +39,7 @@ export function doctor(asked: Node): Problem[] {
   });
   check(
     acknowledging === undefined || reserveOf(overviews).up <= acknowledging.length,
-    () => `doctor at ${asked.machine.name} counts a member that acknowledges no writes`,
+    () => `doctor at ${queried.machine.name} counts a member that acknowledges no writes`,
   );
   return problemsOf({ time: 0, members: overviews, alarms: [] });
 }
@@ -49,8 +49,8 @@ export function mayUpdate({ id: own, leader, machine }: Node): boolean {
   if (leader === undefined) return false;
   const { incoming, outgoing } = leader.membership.configuration;
   const others = leader.acknowledging().filter(({ id }) => id !== own);
-  const isMajority = (some: readonly Node[]): boolean =>
-    new Set(some.map(({ id }) => id)).size * 2 > incoming.length;
+  const isMajority = (nodes: readonly Node[]): boolean =>
+    new Set(nodes.map(({ id }) => id)).size * 2 > incoming.length;
   // For one round trip, a former voter doesn't know that a switch has ended.
   const isSwitching = others.some(
     ({ id, membership }) => !incoming.includes(id) && membership.configuration.outgoing.includes(id),
@@ -64,9 +64,9 @@ export function mayUpdate({ id: own, leader, machine }: Node): boolean {
 }
 
 function isEndpointHealthy({ id, leader, isStalled, membership }: Node): boolean {
-  const members = membership.members.map((one) => ({
-    ...one,
-    role: roleIn(membership.configuration, one.id),
+  const members = membership.members.map((member) => ({
+    ...member,
+    role: roleIn(membership.configuration, member.id),
   }));
   const queries: Pick<NodeQueries, "status"> = {
     status: (_member, _ms, answer) => answer({ members } as unknown as NodeStatus),

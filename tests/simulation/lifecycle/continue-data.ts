@@ -7,17 +7,17 @@ import { appliedOf, changed, includes, lastOf } from "./data";
 import type { Place } from "./node";
 import { check } from "./violation";
 
-/** Does to a disk what `recoverInPlace` does to its log. The jump of the revision has specs of its own. */
-export function continueData({ disk, world, name }: Place, order: InPlaceOrder): void {
+/** Does to a simulated disk what `recoverInPlace` does to a real log. The jump of the revision has specs of its own. */
+export function continueData({ disk, world, name }: Place, intent: InPlaceOrder): void {
   const data = disk.data!;
-  const { lineage, isSource } = order;
+  const { lineage, isSource } = intent;
   const { clusterId } = lineage;
   if (data.clusterId === clusterId) return;
   const former = data.origin;
   // A member that has joined, and has no entry yet.
   if (former === undefined) return void (disk.data = { ...data, clusterId });
   const last = lastOf(data);
-  // An image of the source's disk may bring the order back.
+  // The cluster may exist already, because an image of the source's disk may bring the recovery intent back.
   let [origin] = world.originsOf(lineage);
   if (origin === undefined) {
     const named = world.origins.filter(({ identity }) => identity && ancestorIn(lineage, identity));
@@ -27,14 +27,14 @@ export function continueData({ disk, world, name }: Place, order: InPlaceOrder):
       usedFrom: world.now + randomPick(world.prng, [0, 0, 15_000, 200_000]),
     });
     origin.isSound &&= former.isSound;
-    // A failover also replaces the clusters of abandoned orders, which may begin after it.
-    for (const one of world.origins)
-      if (one.inPlace && ancestorIn(one.inPlace, lineage)) one.replaces = [...one.replaces, origin];
+    // A failover also replaces the clusters of abandoned recovery intents, which may begin after it.
+    for (const other of world.origins)
+      if (other.inPlace && ancestorIn(other.inPlace, lineage)) other.replaces = [...other.replaces, origin];
     world.recoveries.push({ origin, writes: last.writes });
   } else if (isSource) origin.isSound = false;
   disk.data = { ...data, clusterId, origin };
   if (!isSource) {
-    const { writes } = world.recoveries.find((one) => one.origin === origin)!;
+    const { writes } = world.recoveries.find((recovery) => recovery.origin === origin)!;
     return check(
       !former.isSound || includes(writes, appliedOf(data).writes | (last.writes & former.acknowledged)),
       () => `${name} follows a recovery, and drops acknowledged writes in silence`,
@@ -44,7 +44,7 @@ export function continueData({ disk, world, name }: Place, order: InPlaceOrder):
     ...{ identity: { clusterId: data.clusterId, memberId: data.memberId, memberName: name }, tail: [] },
     ...{ hardState: { term: 0 }, compacted: { term: 0, index: 0 }, compactedChain: 0 },
   } as unknown as Parameters<typeof planInPlaceRecovery>[0];
-  const { change } = decodeMembershipEntry(planInPlaceRecovery(start, order, "key")!.write.entries[0]!.data);
+  const { change } = decodeMembershipEntry(planInPlaceRecovery(start, intent, "key")!.write.entries[0]!.data);
   const membership = changed(last.membership, change);
   check(membership !== undefined, () => `${name} writes a recovery that its state refuses`);
   const log = [...data.log, { ...last, membership, term: world.nextTerm() }];

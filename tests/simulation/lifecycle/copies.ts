@@ -20,44 +20,45 @@ export function backupOf({ data, lineage, machine }: Node): Holder {
   };
 }
 
-/** Returns what a directory has quarantined, once its present data are among that. */
+/** Returns the quarantined copies that a directory has after its current data are quarantined too. */
 export function quarantining(disk: Disk): Disk[] {
   const { quarantined = [], record, data } = disk;
   return hasCopy({ disk }) ? [...quarantined, { record, data: { ...data! } }] : [...quarantined];
 }
 
 export function quarantinedAt({ name, disk: { quarantined = [] } }: Holder): Holder[] {
-  return quarantined.map((disk, at) => ({ name: `${name}/former-${at + 1}`, kind: "quarantined", disk }));
+  return quarantined.map((disk, index) => ({ name: `${name}/former-${index + 1}`, kind: "quarantined", disk }));
 }
 
-export function foundIn({ name, disk, kind }: Holder, sight: Sight): FoundData {
+/** Describes a copy as `quorate recover` would find it. */
+export function foundIn({ name, disk, kind }: Holder, visibility: Sight): FoundData {
   const data = disk.data!;
   const { record } = disk;
   const committed = { index: data.commit, revision: appliedOf(data).revision };
-  const found = { name, where: "", lineage: lineageOf(record, data.clusterId), last: endOf(data), committed };
+  const description = { name, where: "", lineage: lineageOf(record, data.clusterId), last: endOf(data), committed };
   const { revision } = lastOf(data);
-  if (kind === "backup") return { ...found, revision, madeAt: 0 };
+  if (kind === "backup") return { ...description, revision, madeAt: 0 };
   const { memberId } = data;
-  if (sight === "running" && kind === undefined)
+  if (visibility === "running" && kind === undefined)
     return {
-      ...found,
+      ...description,
       memberId,
       revision: committed.revision,
       unappliedEntries: data.log.length - data.commit,
     };
   const hashes = putsOf(data)
-    .slice(sight === "whole" ? 0 : -KEPT_REVISIONS)
+    .slice(visibility === "whole" ? 0 : -KEPT_REVISIONS)
     .map(({ write }) => write.toString(2).length);
   return {
-    ...{ ...found, ...recordedFacts(record, data.clusterId), revision },
+    ...{ ...description, ...recordedFacts(record, data.clusterId), revision },
     ...(kind === undefined ? { memberId } : { quarantined: { directory: name, name, cluster: "" } }),
     changes: { fromRevision: revision + 1 - hashes.length, hashes },
   };
 }
 
 export function putsOf({ log }: Data): { readonly revision: number; readonly write: bigint }[] {
-  return log.flatMap(({ revision, writes }, at) => {
-    const write = writes ^ (log[at - 1]?.writes ?? writes);
+  return log.flatMap(({ revision, writes }, index) => {
+    const write = writes ^ (log[index - 1]?.writes ?? writes);
     return write === 0n ? [] : [{ revision, write }];
   });
 }

@@ -22,9 +22,9 @@ export interface Entry {
   readonly term: number;
   readonly membership: Membership;
   readonly revision: number;
-  /** Each put of a seed is one bit. */
+  /** The set of all puts so far, as a bit mask: each put of a seed is one bit. */
   readonly writes: bigint;
-  /** When the last of them was written. */
+  /** When the last put was written. */
   readonly wroteAt?: number;
 }
 
@@ -44,12 +44,12 @@ export interface Data {
   ledAt?: number;
 }
 
-/** One founding, restore, forcing or recovery. */
+/** The true identity of a cluster: one bootstrap, restore, forced new cluster or recovery. Only the checks know it. */
 export interface Origin {
   readonly name: string;
   /** The histories that the operator has replaced by this one with `quorate recover`. The first one is its source. */
   replaces: readonly Origin[];
-  /** Set if it was forced. It then replaces nothing, but what its source had replaced stays given up. */
+  /** Set if the cluster was forced. It then replaces nothing, but what its source had replaced stays abandoned. */
   forcedFrom?: Origin | undefined;
   /** Set once a member has run in it. */
   identity?: ClusterIdentity;
@@ -57,10 +57,11 @@ export interface Origin {
   inPlace?: Lineage;
   /** Clients don't write to it before this time. */
   usedFrom?: number;
+  /** The acknowledged puts, as a bit mask. */
   acknowledged: bigint;
   /** The members that have voted or acknowledged an entry. */
   readonly voters: Set<MemberId>;
-  /** False once a member has forgotten that, and nobody could know. Raft then promises nothing. */
+  /** False once a member has forgotten a vote or an acknowledged entry, and nobody could know. Raft then guarantees nothing. */
   isSound: boolean;
 }
 
@@ -70,11 +71,11 @@ export interface Disk {
   data?: Data | undefined;
   corruption?: Corruption | undefined;
   hasQuarantined?: boolean;
-  /** The copies that it has given up, as far as they can be read. */
+  /** The quarantined copies, as far as they can be read. */
   quarantined?: readonly Disk[];
-  /** What `quorate recover` has staged. */
+  /** The restored data that `quorate recover` has staged. */
   restoreOrder?: Disk | undefined;
-  /** What it has ordered in place. */
+  /** The intent of a recovery in place that `quorate recover` has stored. */
   inPlaceOrder?: InPlaceOrder | undefined;
   /** What etcd's restore has left. The members of one restore share `data.origin`. */
   etcd?:
@@ -88,7 +89,11 @@ export interface Holder {
   readonly kind?: "backup" | "quarantined";
 }
 
-/** Changes the record of a disk, as far as the tables allow that. @param formerId The cluster of its data, if they have just changed it. */
+/**
+ * Changes the record of a disk, and checks that the transition tables allow that.
+ *
+ * @param formerId The previous cluster of the disk's data, if they have just changed cluster.
+ */
 export function storeRecord(disk: Disk, record: MemberRecord, formerId = disk.data?.clusterId): void {
   const before = statesOf(disk.record, formerId ?? disk.record.identity?.clusterId);
   const after = statesOf(record, disk.data?.clusterId ?? record.identity?.clusterId);
@@ -104,14 +109,14 @@ export function copyOf(disk: Disk): Disk {
   return { ...disk, data: disk.data && { ...disk.data } };
 }
 
-const BEFORE_ALL: Entry = { term: 0, membership: UNFOUNDED, revision: 1, writes: 0n };
+const ENTRY_ZERO: Entry = { term: 0, membership: UNFOUNDED, revision: 1, writes: 0n };
 
 export function appliedOf({ log, commit }: Data): Entry {
-  return log[commit - 1] ?? BEFORE_ALL;
+  return log[commit - 1] ?? ENTRY_ZERO;
 }
 
 export function lastOf({ log }: Data): Entry {
-  return log.at(-1) ?? BEFORE_ALL;
+  return log.at(-1) ?? ENTRY_ZERO;
 }
 
 export function endOf(data: Data): LogEnd {
@@ -122,7 +127,7 @@ export function endOf(data: Data): LogEnd {
 export function firstEntry(
   clusterId: bigint,
   members: Extract<MembershipChange, { kind: "found" }>["members"],
-  from: Entry = BEFORE_ALL,
+  from: Entry = ENTRY_ZERO,
   version = CLUSTER_VERSION_MAX,
 ): Entry {
   const founded = changed(UNFOUNDED, { kind: "found", clusterId, members })!;
@@ -139,6 +144,6 @@ export function changed(membership: Membership, change: MembershipChange): Membe
   return result.ok ? result.membership : undefined;
 }
 
-export function includes(all: bigint, some: bigint): boolean {
-  return (all & some) === some;
+export function includes(writes: bigint, subset: bigint): boolean {
+  return (writes & subset) === subset;
 }

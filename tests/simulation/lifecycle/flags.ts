@@ -14,8 +14,8 @@ export function onSharedBrokers(cluster: string): Partial<Flags> {
 
 /** Returns the flags of a raft-node that is given its ids. */
 export function nodeFlags(memberId: bigint, clusterId = FLAGS_CLUSTER_ID, lineage?: Lineage): Partial<Flags> {
-  // A recovery keeps the name, and draws an odd id.
-  const firstId = lineage?.ancestors.find((one) => one.clusterId % 2n === 0n)?.clusterId ?? clusterId;
+  // A recovery keeps the cluster's name, and gets an odd id.
+  const firstId = lineage?.ancestors.find((ancestor) => ancestor.clusterId % 2n === 0n)?.clusterId ?? clusterId;
   const cluster = firstId === FLAGS_CLUSTER_ID ? CLUSTER : `c${firstId}`;
   return {
     ...{ givenIds: { memberId, clusterId }, whenEmpty: "found", forceNewCluster: false },

@@ -16,35 +16,35 @@ import { failOver } from "./sites";
 import { check } from "./violation";
 import type { World } from "./world";
 
-/** Longer than any wait of healing, of `--join`, or before a report. */
+/** A cluster has settled after this time without a change. It is longer than any wait of healing, of `--join`, or before a report. */
 const QUIET_MS = 24_000;
 const SETTLE_MS_MAX = 300_000;
 /** A start with other flags or on an emptied directory counts as a command, as does each `member` command and `recover`. */
 const COMMANDS_PER_MEMBER = 3;
-/** Adding a member by hand takes three commands, so one member may take more if others take fewer. But its advice must not go on and on. */
+/** How much advice one member may need. Adding a member by hand takes three commands, so one member may take more commands if others take fewer. But its advice must not go on and on. */
 const ADVICE_MAX = 3;
 
 /** What the log of a machine, or `doctor` there, tells the operator. */
 interface Advice {
   readonly machine: Machine;
-  /** An ending stands for one that has its advice in its own words. */
+  /** The kind "ending" stands for an exit of the process that has its advice only in its message. */
   readonly remedy: Remedy | { readonly kind: "ending"; readonly ending: Ending };
 }
 
 /** What the operator has done for one member. */
-interface Done {
+interface OperatorAction {
   readonly member: string;
   readonly commands: number;
 }
 
 /** The operator does what the product says, and nothing else, until every machine serves and no problem is left. */
 export async function followAdvice(world: World): Promise<void> {
-  const all: Done[] = [];
+  const actions: OperatorAction[] = [];
   // An added machine that is lost for good takes one command, which removes it.
-  const lost = world.lostNames.filter((name) => !world.founders.some((one) => one.name === name)).length;
+  const lost = world.lostNames.filter((name) => !world.founders.some((initialMember) => initialMember.name === name)).length;
   // So does a lost initial member. The bound allows three for each initial member already, but an added machine in its place may need all of those.
-  const left = world.founders.filter(({ name }) => world.machines.some((one) => one.name === name)).length;
-  const replaced = Math.min(world.founders.length, world.machines.length) - left;
+  const remainingInitialMembers = world.founders.filter(({ name }) => world.machines.some((machine) => machine.name === name)).length;
+  const replaced = Math.min(world.founders.length, world.machines.length) - remainingInitialMembers;
   const commandsMax =
     COMMANDS_PER_MEMBER * Math.max(world.machines.length, world.founders.length) + lost + replaced;
   for (;;) {
@@ -57,30 +57,31 @@ export async function followAdvice(world: World): Promise<void> {
     if (!world.machines.some(hasCopy)) return;
     checkReadiness(world.nodes);
     checkOneSideServes(world.nodes);
-    const advice = world.machines.flatMap(adviceAt);
+    const advice = world.machines.flatMap(collectAdvice);
     if (advice.length === 0 && world.machines.every(({ node }) => node?.leader)) return checkGateway(world);
     const first = randomPick(world.prng, [...advice.keys(), 0]);
-    let done: Done | undefined;
+    let action: OperatorAction | undefined;
     // Doctor names two clusters first, because all work on the one that doesn't stay is in vain.
     const choices = advice.filter(({ remedy }) => ["choose-cluster", "keep-side"].includes(remedy.kind));
-    for (const one of [...choices, ...advice.slice(first), ...advice.slice(0, first)]) {
-      if ((done = follow(one, world)) === undefined) continue;
-      world.note(`ADVICE at ${one.machine.name}, followed for ${done.member}:`, { remedy: one.remedy });
+    for (const candidate of [...choices, ...advice.slice(first), ...advice.slice(0, first)]) {
+      action = follow(candidate, world);
+      if (action === undefined) continue;
+      world.note(`ADVICE at ${candidate.machine.name}, followed for ${action.member}:`, { remedy: candidate.remedy });
       break;
     }
-    check(done !== undefined, () => `no advice helps: ${world.machines.map(stateOf).join("; ")}`);
-    const { member } = done;
-    all.push(done);
-    const commands = all.reduce((sum, one) => sum + one.commands, 0);
+    check(action !== undefined, () => `no advice helps: ${world.machines.map(describeMachine).join("; ")}`);
+    const { member } = action;
+    actions.push(action);
+    const commands = actions.reduce((sum, earlier) => sum + earlier.commands, 0);
     check(commands <= commandsMax, () => `the operator needs more than ${commandsMax} commands`);
     check(
-      all.filter((one) => one.member === member).length <= ADVICE_MAX,
+      actions.filter((earlier) => earlier.member === member).length <= ADVICE_MAX,
       () => `${member} needs too much advice`,
     );
   }
 }
 
-/** A gateway that runs apart serves the cluster that is left, at the latest after the restart that its log advises. */
+/** Checks that a separate gateway serves the cluster that is left, at the latest after the restart that its log advises. */
 async function checkGateway(world: World): Promise<void> {
   check(!world.gateways.isMisled, () => "the gateway keeps to a term that the cluster has not reached");
   if (world.gateways.areServing) return;
@@ -97,7 +98,7 @@ async function settle(world: World): Promise<void> {
   }
 }
 
-function adviceAt(machine: Machine): Advice[] {
+function collectAdvice(machine: Machine): Advice[] {
   const { node, wait, ending } = machine;
   const remedies: (Advice["remedy"] | undefined)[] = node
     ? doctor(node).map(({ action }) => action)
@@ -115,8 +116,12 @@ function adviceAt(machine: Machine): Advice[] {
   return remedies.flatMap((remedy) => (remedy === undefined ? [] : [{ machine, remedy }]));
 }
 
-/** @returns `undefined`: by its own words, the advice doesn't apply now. */
-function follow({ machine, remedy }: Advice, world: World): Done | undefined {
+/**
+ * Follows one piece of advice.
+ *
+ * @returns `undefined` if, by its own conditions, the advice doesn't apply now.
+ */
+function follow({ machine, remedy }: Advice, world: World): OperatorAction | undefined {
   switch (remedy.kind) {
     case "ending":
       return followEnding(machine, remedy.ending, world);
@@ -139,7 +144,7 @@ function follow({ machine, remedy }: Advice, world: World): Done | undefined {
       // The advice shows how much each side has, and nobody gives up the only data.
       if (!world.machines.some((other) => other !== machine && hasCopy(other)))
         return startWith(machine, forcingFlags(machine));
-      return startAnew(machine, world.leaders[0] ?? world.nodes[0]);
+      return rejoinEmpty(machine, world.leaders[0] ?? world.nodes[0]);
     // Data of the cluster live, so it must not begin empty.
     case "start-founders":
       return joinAt(machine, world.leaders[0]);
@@ -152,16 +157,16 @@ function follow({ machine, remedy }: Advice, world: World): Done | undefined {
   }
 }
 
-/** All machines that exist have been started. So "if it won't come, remove it" is what is left. */
-function removeLost(asked: Node, names: readonly string[]): Done | undefined {
-  const { leader, membership, machine } = asked;
-  // After a swap of volumes, two members may share a name. The command in the advice has the id of the silent one.
-  const answering = [asked, ...asked.peers()].map(({ id }) => id);
+/** Removes a lost member. All machines that exist have been started, so of the advice only "if it won't come, remove it" is left. */
+function removeLost(queried: Node, names: readonly string[]): OperatorAction | undefined {
+  const { leader, membership, machine } = queried;
+  // After a swap of volumes, two members may share a name. The command in the advice has the id of the unresponsive one.
+  const responsiveIds = [queried, ...queried.peers()].map(({ id }) => id);
   const stopped = machine.world.machines.filter(({ node }) => node === undefined);
   const lost = membership.members.find(
     ({ id, name, peerUrls }) =>
       names.includes(name || `member ${hexId(id)}`) &&
-      !answering.includes(id) &&
+      !responsiveIds.includes(id) &&
       // A machine whose start has failed has better advice in its log. After a swap of volumes, only its name leads there.
       !stopped.some(
         ({ url, flags, disk }) => url === peerUrls[0] || (flags.name === name && disk.data?.memberId === id),
@@ -172,35 +177,35 @@ function removeLost(asked: Node, names: readonly string[]): Done | undefined {
     : undefined;
 }
 
-function restoreMajority(machine: Machine, standbySite: string | undefined, world: World): Done | undefined {
+function restoreMajority(machine: Machine, standbySite: string | undefined, world: World): OperatorAction | undefined {
   // If no copy of its own cluster lives, the other members are whichever run.
   const origin = world.machines
     .filter(hasCopy)
     .map(({ disk }) => disk.data!.origin)
-    .find((one) => one === machine.disk.data?.origin);
+    .find((candidate) => candidate === machine.disk.data?.origin);
   const isOwn = (other: Place): boolean => origin === undefined || other.disk.data?.origin === origin;
   // The operator knows of a cluster that was forced under a new name.
   const leader = world.leaders.find(
-    (one) => isOwn(one.machine) || one.machine.flags.cluster !== machine.flags.cluster,
+    (candidate) => isOwn(candidate.machine) || candidate.machine.flags.cluster !== machine.flags.cluster,
   );
-  if (leader !== undefined) return startAnew(machine, leader);
-  const left = world.machines.filter((other) => hasCopy(other) && isOwn(other));
-  if (left.length === 0) return undefined;
+  if (leader !== undefined) return rejoinEmpty(machine, leader);
+  const survivors = world.machines.filter((other) => hasCopy(other) && isOwn(other));
+  if (survivors.length === 0) return undefined;
   // "Members that hang must be stopped first": a removed one waits for a voter that has forgotten the removal.
-  for (const other of left) if (other.node?.membership.removed.includes(other.node.id)) other.end();
+  for (const other of survivors) if (other.node?.membership.removed.includes(other.node.id)) other.end();
   // So does one whose disk has gone back to before a switch gave it its vote.
-  for (const other of world.hasSites ? left : [])
+  for (const other of world.hasSites ? survivors : [])
     if (other.node?.data.origin?.isSound === false && isLearner(other.node.membership, other.node.id))
       other.end();
   const source = standbySite === undefined ? undefined : failOver(world, standbySite, machine.node);
   if (source !== undefined) return { member: source.name, commands: 1 };
-  const first = randomPick(world.prng, left);
+  const first = randomPick(world.prng, survivors);
   if (recover(first) === "split-brain") return undefined;
-  const tryEach = (): Machine | undefined => [first, ...left].find((other) => recover(other) === undefined);
+  const tryEach = (): Machine | undefined => [first, ...survivors].find((other) => recover(other) === undefined);
   let chosen = tryEach();
   // Voters whose disks have gone back to before a change of the voters hang too, because `recover` counts them by the newest list.
   if (chosen === undefined && origin?.isSound === false) {
-    for (const other of withOlderVoters(left)) other.end();
+    for (const other of withOlderVoters(survivors)) other.end();
     chosen = tryEach();
   }
   check(chosen !== undefined, () => `recover is advised, and refuses: ${recover(first)}`);
@@ -215,15 +220,15 @@ function withOlderVoters(machines: readonly Machine[]): Machine[] {
   return machines.filter((machine) => votersAt(machine) !== votersAt(newest!));
 }
 
-function followEnding(machine: Machine, ending: Ending, world: World): Done | undefined {
+function followEnding(machine: Machine, ending: Ending, world: World): OperatorAction | undefined {
   const [leader] = world.leaders;
   switch (ending.kind) {
     case "removed":
       return world.nodes.length === 0
         ? startWith(machine, forcingFlags(machine))
-        : startAnew(machine, leader);
+        : rejoinEmpty(machine, leader);
     case "id-in-use":
-      return startAnew(machine, leader);
+      return rejoinEmpty(machine, leader);
     case "other-member": {
       const { memberId, clusterId } = machine.disk.data!;
       return startWith(machine, nodeFlags(memberId, clusterId, machine.disk.record.lineage));
@@ -246,26 +251,26 @@ function followEnding(machine: Machine, ending: Ending, world: World): Done | un
     case "name-in-use":
       return rename(machine);
     case "rejoin-refused":
-      return removeUnnamed(causeOf(ending), leader) ?? startAnew(machine, leader);
+      return removeUnnamed(refusalCause(ending), leader) ?? rejoinEmpty(machine, leader);
     case "admission-refused":
     case "healing-refused":
-      return followLeader(machine, causeOf(ending), world);
+      return followLeader(machine, refusalCause(ending), world);
     default:
       return undefined;
   }
 }
 
-function causeOf({ verdict }: { readonly verdict: LeaderRefusal }): AdmissionRefusal | undefined {
+function refusalCause({ verdict }: { readonly verdict: LeaderRefusal }): AdmissionRefusal | undefined {
   return verdict.kind === "refused" ? verdict.cause : undefined;
 }
 
-function followLeader(machine: Machine, cause: AdmissionRefusal | undefined, world: World): Done | undefined {
+function followLeader(machine: Machine, cause: AdmissionRefusal | undefined, world: World): OperatorAction | undefined {
   const [leader] = world.leaders;
   switch (cause?.kind) {
     case "unnamed":
     case "unknown-name":
     case "removed-by-person":
-      return removeUnnamed(cause, leader) ?? startAnew(machine, leader);
+      return removeUnnamed(cause, leader) ?? rejoinEmpty(machine, leader);
     case "needs-auto-heal":
       if (leader !== undefined) machine.disk = emptyDisk();
       return addMember(machine, leader);
@@ -283,13 +288,13 @@ function followLeader(machine: Machine, cause: AdmissionRefusal | undefined, wor
   }
 }
 
-function removeUnnamed(cause: AdmissionRefusal | undefined, leader: Node | undefined): Done | undefined {
+function removeUnnamed(cause: AdmissionRefusal | undefined, leader: Node | undefined): OperatorAction | undefined {
   if (cause?.kind !== "unnamed") return undefined;
   const id = cause.listed.id as MemberId;
   return leader?.command({ kind: "remove", id }) ? { member: `member ${hexId(id)}`, commands: 1 } : undefined;
 }
 
-function rename(machine: Machine): Done {
+function rename(machine: Machine): OperatorAction {
   return startWith(machine, { name: `${machine.name}-b` });
 }
 
@@ -298,14 +303,14 @@ function freeAddress(
   machine: Machine,
   { holder: { id }, isSilent }: Extract<AdmissionRefusal, { kind: "url-taken" }>,
   world: World,
-): Done {
+): OperatorAction {
   const [leader] = world.leaders;
   const isGone = isSilent && !world.machines.some(({ disk }) => disk.data?.memberId === id);
   if (isGone && leader?.command({ kind: "remove", id: id as MemberId }))
     return { member: `member ${id}`, commands: 1 };
   const isDisplaced = ({ id, machine: { url } }: Node): boolean =>
     url !== machine.url &&
-    leader!.membership.members.some((one) => one.id === id && one.peerUrls[0] === machine.url);
+    leader!.membership.members.some((member) => member.id === id && member.peerUrls[0] === machine.url);
   check(
     world.leaders.length !== 1 || !leader!.acknowledging().some(isDisplaced),
     () => `${machine.name} is sent away from an address that nobody else has`,
@@ -314,7 +319,7 @@ function freeAddress(
   return startWith(machine, { peerUrls: [machine.url] });
 }
 
-function joinAt(machine: Machine, member: Node | undefined, isAlone = true): Done | undefined {
+function joinAt(machine: Machine, member: Node | undefined, isAlone = true): OperatorAction | undefined {
   if (machine.world.givesIds) return member && joinAsNode(machine, member, isAlone);
   const requestedRole = machine.flags.requestedRole === "spare" ? "spare" : "voter";
   return (
@@ -323,7 +328,7 @@ function joinAt(machine: Machine, member: Node | undefined, isAlone = true): Don
   );
 }
 
-function joinAsNode(machine: Machine, member: Node, isAlone: boolean): Done | undefined {
+function joinAsNode(machine: Machine, member: Node, isAlone: boolean): OperatorAction | undefined {
   const listed = member.membership.members.find(
     ({ name, peerUrls }) => name === machine.name || peerUrls[0] === machine.url,
   );
@@ -336,7 +341,7 @@ function joinAsNode(machine: Machine, member: Node, isAlone: boolean): Done | un
  *
  * @param mayVote A single new member of a whole cluster may be added as a voter, which needs no promotion.
  */
-function addMember(machine: Machine, leader: Node | undefined, mayVote = false): Done | undefined {
+function addMember(machine: Machine, leader: Node | undefined, mayVote = false): OperatorAction | undefined {
   const { world, url } = machine;
   if (leader === undefined) return undefined;
   const learner = !mayVote || leader.acknowledging().length < leader.membership.members.length;
@@ -354,7 +359,7 @@ function addMember(machine: Machine, leader: Node | undefined, mayVote = false):
   return { ...startWith(machine, addedFlags(member.id, leader)), commands: learner ? 3 : 2 };
 }
 
-function chooseCluster(world: World): Done | undefined {
+function chooseCluster(world: World): OperatorAction | undefined {
   const { leaders, nodes, machines, prng } = world;
   const candidates = leaders.length > 0 ? leaders : nodes.filter(({ data }) => data.origin);
   if (candidates.length === 0) return undefined;
@@ -365,12 +370,12 @@ function chooseCluster(world: World): Done | undefined {
       (disk.record.identity ?? disk.data ?? (world.givesIds && wait?.remedy?.kind === "choose-cluster")) &&
       disk.data?.origin !== staying.data.origin,
   );
-  const all = others.flatMap((machine) => startAnew(machine, staying, others.length === 1) ?? []);
-  return all[0] && { ...all[0], commands: all.reduce((sum, { commands }) => sum + commands, 0) };
+  const actions = others.flatMap((machine) => rejoinEmpty(machine, staying, others.length === 1) ?? []);
+  return actions[0] && { ...actions[0], commands: actions.reduce((sum, { commands }) => sum + commands, 0) };
 }
 
 /** Moves the data directory away, and starts the machine as a new member beside `member`. */
-function startAnew(machine: Machine, member: Node | undefined, isAlone = true): Done | undefined {
+function rejoinEmpty(machine: Machine, member: Node | undefined, isAlone = true): OperatorAction | undefined {
   if (member === undefined) return undefined;
   machine.end();
   machine.disk = emptyDisk();
@@ -381,13 +386,13 @@ function startAnew(machine: Machine, member: Node | undefined, isAlone = true): 
   );
 }
 
-function startWith(machine: Machine, flags: Partial<Machine["flags"]>): Done {
+function startWith(machine: Machine, flags: Partial<Machine["flags"]>): OperatorAction {
   machine.flags = { ...machine.flags, ...flags };
   machine.restart();
   return { member: machine.name, commands: 1 };
 }
 
-function stateOf(machine: Machine): string {
+function describeMachine(machine: Machine): string {
   const { name, node, wait, ending } = machine;
   if (node) return `${name} runs in ${node.data.origin?.name} ${node.leader ? "with" : "without"} a leader`;
   return `${name}: ${(ending ? machine.describe(ending) : wait)?.text ?? "says nothing"}`;

@@ -6,7 +6,7 @@ import type { LeaderReport } from "../../../services/kv-gateway/src/routing/lead
 import type { Chronicle } from "./chronicle";
 import type { Node } from "./node";
 
-const ASK_MS = 200;
+const LEADER_QUERY_MS = 200;
 
 /** What a gateway remembers of leaders and terms, in the real `LeaderTracker`, while the nodes come, go and are rolled back. */
 export class GatewayMemory {
@@ -26,25 +26,25 @@ export class GatewayMemory {
     };
     const nothing = (): undefined => undefined;
     const transport = { subscribe: nothing, onStatus: nothing, publish: nothing } as unknown as Transport;
-    this.#tracker = new LeaderTracker(ASK_MS, transport, subjects, {
+    this.#tracker = new LeaderTracker(LEADER_QUERY_MS, transport, subjects, {
       setTimer,
       now: () => world.now,
     } as Clock);
   }
 
-  /** Hears these nodes, and sends a put as the proposer does. */
+  /** Receives the leader notices of these nodes, and sends a put as the proposer does. */
   tick(nodes: readonly Node[]): void {
     const tracker = this.#tracker;
     for (const timer of [...this.#timers])
       if (timer.at <= this.world.now && this.#timers.delete(timer)) timer.run();
-    for (const node of nodes) tracker.learn(this.#reportOf(node));
+    for (const node of nodes) tracker.learn(this.#toLeaderReport(node));
     const { leader } = tracker;
-    const asked = nodes.find(({ id }) => id === leader?.member);
-    this.findsLeader = asked?.leads === true && this.#reportOf(asked).term === leader!.term;
-    if (leader !== undefined && asked === undefined) tracker.doubt(leader);
+    const target = nodes.find(({ id }) => id === leader?.member);
+    this.findsLeader = target?.leads === true && this.#toLeaderReport(target).term === leader!.term;
+    if (leader !== undefined && target === undefined) tracker.doubt(leader);
   }
 
-  #reportOf({ id, data, leader }: Node): LeaderReport {
+  #toLeaderReport({ id, data, leader }: Node): LeaderReport {
     return { sender: id, term: data.term + this.world.termsAhead, leader: leader?.id } as LeaderReport;
   }
 }

@@ -16,49 +16,49 @@ import { check } from "./violation";
 const SUBJECTS = new Subjects(parseClusterName(CLUSTER));
 const NO_LOG = { info: (): void => undefined, error: (): void => undefined };
 
-/** The gateways of all members, or one that runs apart. None may send puts to two clusters. */
+/** The gateways of all members, or one separate gateway. None may send puts to two clusters. */
 export class Gateways {
-  #apart: GatewayApart | undefined;
+  #separate: SeparateGateway | undefined;
 
   constructor(private readonly world: Place["world"]) {
     if (world.isSeparateNode) this.restart(CLUSTER);
   }
 
-  /** Starts the gateway that runs apart again. */
-  restart(cluster = this.#apart!.cluster): void {
-    this.#apart = new GatewayApart(this.world, cluster);
+  /** Restarts the separate gateway. */
+  restart(cluster = this.#separate!.cluster): void {
+    this.#separate = new SeparateGateway(this.world, cluster);
   }
 
-  /** Whether a gateway that runs apart has served a put in the last second. */
+  /** Whether the separate gateway has served a put in the last second. */
   get areServing(): boolean {
-    return this.#apart?.isServing ?? true;
+    return this.#separate?.isServing ?? true;
   }
 
-  /** Whether a gateway that runs apart misses a leader which a new gateway would find. */
+  /** Whether the separate gateway misses a leader which a new gateway would find. */
   get isMisled(): boolean {
-    return this.#apart !== undefined && this.#apart.isServing && !this.#apart.memory.findsLeader;
+    return this.#separate !== undefined && this.#separate.isServing && !this.#separate.memory.findsLeader;
   }
 
   tick(): void {
-    if (this.#apart !== undefined) return this.#apart.tick();
+    if (this.#separate !== undefined) return this.#separate.tick();
     for (const { node, name } of this.world.machines) {
       const origin = node?.data.origin;
       const others = origin === undefined ? [] : node!.machine.linkedNodes();
       if (others.every(({ data }) => (data.origin ?? origin) === origin)) continue;
-      for (const taker of takersOfPut({ clusterIdentity: node!.lineage }, [node!, ...others]))
-        check(taker === origin, () => `the gateway of ${name} in ${origin!.name} writes to ${taker.name}`);
+      for (const acceptor of clustersAcceptingPut({ clusterIdentity: node!.lineage }, [node!, ...others]))
+        check(acceptor === origin, () => `the gateway of ${name} in ${origin!.name} writes to ${acceptor.name}`);
     }
   }
 }
 
 /** A gateway at the broker of the first machine. It chooses its cluster with the real `ClusterBinding`. */
-class GatewayApart {
+class SeparateGateway {
   isServing = false;
   memory!: GatewayMemory;
   #binding!: ClusterBinding;
   #served: Origin | undefined;
-  /** The served cluster was gone when the gateway last asked. It goes by those responses, although they are up to 2 s old. */
-  #wasGoneAtQuestion = false;
+  /** True if the served cluster was gone at the gateway's last query. The gateway goes by those responses, although they are up to 2 s old. */
+  #wasGoneAtLastQuery = false;
   #timer: { readonly at: number; readonly run: () => void } | undefined;
   #next: ClusterIdentity | undefined;
 
@@ -70,39 +70,35 @@ class GatewayApart {
   }
 
   tick(): void {
-    const wasGone = this.#wasGoneAtQuestion;
+    const wasGone = this.#wasGoneAtLastQuery;
     if (this.#timer !== undefined && this.world.now >= this.#timer.at) this.#timer.run();
     if (this.#next !== undefined) {
       // The choice is judged when it is made. The chosen cluster may take its first put much later, or be left again without one.
       const [chosen] = this.world.originsOf(this.#next);
-      if (this.#served && chosen && this.#mayLeaveFor(chosen, this.#served, wasGone)) this.#served = chosen;
+      if (this.#served && chosen && this.#maySwitchTo(chosen, this.#served, wasGone)) this.#served = chosen;
       this.#bind(this.#next);
     }
-    const takers = takersOfPut(this.#binding, this.#nodes());
-    this.isServing = takers.length > 0;
+    const acceptors = clustersAcceptingPut(this.#binding, this.#nodes());
+    this.isServing = acceptors.length > 0;
     const { clusterIdentity } = this.#binding;
     this.memory.tick(
       this.#nodes().filter(({ lineage }) => clusterIdentity && isSameCluster(lineage, clusterIdentity)),
     );
-    for (const taker of takers)
-      if (this.#served !== undefined && this.#mayLeaveFor(taker, this.#served)) this.#served = taker;
-    for (const taker of takers)
-      check(
-        (this.#served ??= taker) === taker,
-        () => `a gateway goes from ${this.#served!.name} to ${taker.name}`,
-      );
+    for (const acceptor of acceptors)
+      if (this.#served !== undefined && this.#maySwitchTo(acceptor, this.#served)) this.#served = acceptor;
+    for (const acceptor of acceptors) {
+      this.#served ??= acceptor;
+      check(this.#served === acceptor, () => `a gateway goes from ${this.#served!.name} to ${acceptor.name}`);
+    }
   }
 
-  /**
-   * It follows a recovery or a cluster forced from one, goes back from a cancelled recovery, and follows what an operator has made in place
-   * of a cluster that is gone.
-   */
-  #mayLeaveFor(taker: Origin, served: Origin, wasGone = false): boolean {
+  /** Whether the gateway may switch from `served` to `target`. It may follow a recovery or a cluster forced from one, go back from a cancelled recovery, and follow what an operator has created in place of a cluster that is gone. */
+  #maySwitchTo(target: Origin, served: Origin, wasGone = false): boolean {
     const isRival =
       served.inPlace !== undefined &&
-      served.replaces.some((one) => one === taker || taker.replaces.includes(one));
-    const isMeant = !taker.name.startsWith("founded") && (wasGone || this.#isGone(served));
-    return hasGivenUp(taker, served) || isRival || isMeant;
+      served.replaces.some((replaced) => replaced === target || target.replaces.includes(replaced));
+    const isIntendedReplacement = !target.name.startsWith("founded") && (wasGone || this.#isGone(served));
+    return hasGivenUp(target, served) || isRival || isIntendedReplacement;
   }
 
   #isGone(origin: Origin | undefined): boolean {
@@ -125,8 +121,8 @@ class GatewayApart {
     const transport = {
       openInbox: (receive: typeof inbox) => ({ subject: "inbox", receive: (inbox = receive) }),
       publish: (): boolean => {
-        this.#wasGoneAtQuestion = this.#isGone(this.#served);
-        for (const node of this.#nodes()) inbox({ payload: noticeOf(node) });
+        this.#wasGoneAtLastQuery = this.#isGone(this.#served);
+        for (const node of this.#nodes()) inbox({ payload: encodeNotice(node) });
         return true;
       },
     };
@@ -141,20 +137,20 @@ class GatewayApart {
 }
 
 /** Finds the leader as a gateway does, and sends it a put. @returns The clusters whose leaders take it. */
-function takersOfPut(scope: ClusterScope, nodes: readonly Node[]): Origin[] {
+function clustersAcceptingPut(scope: ClusterScope, nodes: readonly Node[]): Origin[] {
   const view = new LeaderView();
-  const takers: Origin[] = [];
+  const acceptors: Origin[] = [];
   const broker = new Broker();
   const gateway = broker.link(scope, false);
   gateway.subscribe(SUBJECTS.leader, undefined, ({ payload }) => view.learn(decodeLeaderNotice(payload)));
-  for (const node of nodes) broker.send(SUBJECTS.leader, noticeOf(node), undefined, undefined);
+  for (const node of nodes) broker.send(SUBJECTS.leader, encodeNotice(node), undefined, undefined);
   for (const { lineage, data, id } of nodes.filter(({ leads }) => leads))
     broker
       .link({ clusterIdentity: lineage }, true)
-      .subscribe(SUBJECTS.node(id, "propose"), undefined, () => takers.push(data.origin!));
+      .subscribe(SUBJECTS.node(id, "propose"), undefined, () => acceptors.push(data.origin!));
   if (view.leader !== undefined)
     gateway.send(SUBJECTS.node(view.leader.member, "propose"), EMPTY_BYTES, undefined, undefined);
-  return takers;
+  return acceptors;
 }
 
 /** Delivers each message at once. */
@@ -171,12 +167,12 @@ class Broker implements Pick<BrokerLink, "send" | "subscribe"> {
   };
 
   send: BrokerLink["send"] = (subject, payload, reply, headers) => {
-    for (const [wanted, receive] of this.#receivers)
-      if (wanted === subject) receive({ subject, payload, reply, headers, noResponders: false });
+    for (const [subscribed, receive] of this.#receivers)
+      if (subscribed === subject) receive({ subject, payload, reply, headers, noResponders: false });
     return true;
   };
 }
 
-function noticeOf({ notice }: Node): Uint8Array {
+function encodeNotice({ notice }: Node): Uint8Array {
   return encodeLeaderNotice({ ...notice, member: undefined } as unknown as LeaderNotice);
 }

@@ -2,7 +2,7 @@ import { FIRST_SEED_WITH_SLOW_RECOVERY, FIRST_SEED_WITHOUT_IDS } from "./chronic
 import { runLife } from "./run-life";
 
 const SEEDS_PER_TEST = 250;
-const FIRST_SEEDS = Array.from({ length: 4 }, (_, at) => 1 + at * SEEDS_PER_TEST);
+const FIRST_SEEDS = Array.from({ length: 4 }, (_, index) => 1 + index * SEEDS_PER_TEST);
 
 describe("members whose operator has accidents, and then follows the advice", () => {
   it.each([

@@ -5,43 +5,43 @@ import type { Machine } from "./machine";
 import { localCopies, surveyFrom } from "./survey";
 import { check } from "./violation";
 
-/** Whichever of these copies an operator chooses, `quorate recover` tells the truth about what each other one has beyond it. */
-export function checkLosses(holders: readonly Holder[]): void {
-  for (const sight of SIGHTS) {
-    const copies = holders.map((holder) => foundIn(holder, sight));
-    holders.forEach((chosen, at) =>
-      holders.forEach((other, otherAt) => {
-        if (other !== chosen) checkLoss([other, copies[otherAt]!], [chosen, copies[at]!], sight);
+/** Checks that, whichever of these copies an operator chooses, `quorate recover` correctly reports what each other copy has beyond it. */
+export function checkLosses(dataCopies: readonly Holder[]): void {
+  for (const visibility of SIGHTS) {
+    const copies = dataCopies.map((dataCopy) => foundIn(dataCopy, visibility));
+    dataCopies.forEach((chosen, index) =>
+      dataCopies.forEach((other, otherIndex) => {
+        if (other !== chosen) checkLoss([other, copies[otherIndex]!], [chosen, copies[index]!], visibility);
       }),
     );
   }
 }
 
 function checkLoss(
-  [other, found]: [Holder, FoundData],
-  [chosen, chosenFound]: [Holder, FoundData],
-  sight: Sight,
+  [other, otherDescription]: [Holder, FoundData],
+  [chosen, chosenDescription]: [Holder, FoundData],
+  visibility: Sight,
 ): void {
   const data = other.disk.data!;
   const chosenData = chosen.disk.data!;
   const origin = data.origin!;
   // After a disk has gone back in time, only the changes themselves tell two copies apart.
-  const seesChanges = sight === "whole" && other.kind !== "backup" && chosen.kind !== "backup";
+  const seesChanges = visibility === "whole" && other.kind !== "backup" && chosen.kind !== "backup";
   if (!origin.isSound && (!seesChanges || origin !== chosenData.origin)) return;
-  const loss = lossOf(found, chosenFound);
+  const loss = lossOf(otherDescription, chosenDescription);
   const lacking = putsOf(data).filter(({ write }) => (write & lastOf(chosenData).writes) === 0n);
   const lost = lacking.find(({ write }) => (write & origin.acknowledged) !== 0n)?.revision;
-  const told = (): string =>
-    `recover from ${chosen.name} says ${JSON.stringify(loss)} of ${other.name} (${sight})`;
+  const describeReport = (): string =>
+    `recover from ${chosen.name} says ${JSON.stringify(loss)} of ${other.name} (${visibility})`;
   if (lost !== undefined) {
     const isNamed = loss !== undefined && (loss.kind !== "unacknowledged" || !origin.isSound);
     const from = loss !== undefined && "fromRevision" in loss ? (loss.fromRevision ?? 0) : 0;
-    check(isNamed && from <= lost, () => `${told()}, and loses the acknowledged revision ${lost}`);
+    check(isNamed && from <= lost, () => `${describeReport()}, and loses the acknowledged revision ${lost}`);
   }
   if (loss?.kind === "unacknowledged" || (loss?.kind === "acknowledged" && loss.isExact)) {
     const first = lacking[0]?.revision ?? lastOf(data).revision + 1;
     const isTrue = loss.kind === "acknowledged" ? loss.fromRevision === first : loss.fromRevision >= first;
-    check(isTrue, () => `${told()}, but it lacks the revisions from ${first} on`);
+    check(isTrue, () => `${describeReport()}, but it lacks the revisions from ${first} on`);
   }
 }
 
@@ -56,9 +56,9 @@ export function checkChoice(
   const report = reportLosses(chosen, survey);
   const isCancelled = ({ lineage }: FoundData): boolean =>
     chosen.lineage.outlived?.some(({ clusterId }) => clusterId === lineage.clusterId) === true;
-  for (const [found, { name, kind, disk }] of holders) {
+  for (const [description, { name, kind, disk }] of holders) {
     const origin = disk.data!.origin!;
-    const isSuccessor = origin.replaces[0] === data.origin && !isCancelled(found);
+    const isSuccessor = origin.replaces[0] === data.origin && !isCancelled(description);
     check(!isDefault || !isSuccessor, () => `recover prefers ${chosen.name} to its successor in ${name}`);
     const lacking = lastOf(disk.data!).writes & origin.acknowledged & ~lastOf(data).writes;
     if (lacking === 0n) continue;
@@ -66,57 +66,54 @@ export function checkChoice(
     check(!isDefault || !origin.isSound || origin !== data.origin, loses);
     // After a disk has gone back in time, a doubt may be all that can be known.
     const isDoubted = !origin.isSound && [...report.unseen, ...report.uncompared].includes(name);
-    const isTold = report.lost.some(
-      ({ copy, loss }) => copy === found && (loss.kind !== "unacknowledged" || !origin.isSound),
+    const isReported = report.lost.some(
+      ({ copy, loss }) => copy === description && (loss.kind !== "unacknowledged" || !origin.isSound),
     );
     const isEarlier =
       holders.get(chosen)!.kind === "backup" ? hasGivenUp(data.origin!, origin) : !isSuccessor;
     const wasGivenUp = kind === "quarantined" && origin !== data.origin && isEarlier;
-    check(wasGivenUp || isTold || isDoubted, () => `${loses()}, and doesn't say so`);
+    check(wasGivenUp || isReported || isDoubted, () => `${loses()}, and doesn't say so`);
   }
 }
 
-/** If the chosen copy lacks an acknowledged write, what the plan says about the witness must not calm the operator. */
+/** If the chosen copy lacks an acknowledged write, what the plan says about the witness must not reassure the operator. */
 export function checkWitnessFinding({ chosen, finding }: NewClusterPlan, { disk, kind }: Holder): void {
   const origin = disk.data!.origin!;
   if (kind !== undefined || !origin.isSound || includes(lastOf(disk.data!).writes, origin.acknowledged))
     return;
   if (finding === undefined) return;
-  const isCalming =
+  const isReassuring =
     "areOthersMajority" in finding ? !finding.areOthersMajority : finding.kind === "stopped-without-writes";
   check(
-    !isCalming,
+    !isReassuring,
     () => `recover from ${chosen.name} loses writes, and says that the witness is ${finding.kind}`,
   );
 }
 
-/**
- * Checks an order that the operator has left to the command, by what is true at that moment. No leader may serve that the command can see,
- * and no copy within its reach may have a write that the chosen one lacks.
- */
+/** Checks a recovery intent whose source the command has chosen, against what is true at that moment. No leader may serve that the command can see, and no copy within its reach may have a write that the chosen one lacks. */
 export function checkOrder(machine: Machine, plan: NewClusterPlan, chosen: Holder, startedAt: number): void {
   const { world } = machine;
   const { origin, log } = chosen.disk.data ?? {};
   // After a disk has gone back in time, nothing tells which copy has more.
   if (origin?.isSound !== true || log?.length === 0) return;
   const { survey, holders } = surveyFrom(machine, localCopies(machine));
-  const ordered = (): string => `${machine.name} is recovered from ${plan.chosen.name}`;
-  check(survey.led === undefined, () => `${ordered()}, although ${survey.led} has a leader`);
+  const describeRecovery = (): string => `${machine.name} is recovered from ${plan.chosen.name}`;
+  check(survey.led === undefined, () => `${describeRecovery()}, although ${survey.led} has a leader`);
   for (const { name, disk } of holders.values()) {
     if (disk.data!.origin !== origin) continue;
     const lacking = lastOf(disk.data!).writes & origin.acknowledged & ~lastOf(chosen.disk.data!).writes;
-    check(lacking === 0n, () => `${ordered()}, although ${name} has more`);
+    check(lacking === 0n, () => `${describeRecovery()}, although ${name} has more`);
   }
-  const notes = (plan.survey.witnessObjects ?? []).flatMap((object) => world.objects.notesOf(object));
+  const notes = (plan.survey.witnessObjects ?? []).flatMap((witnessKey) => world.objects.notesOf(witnessKey));
   // A voter writes notes until it notices that its leader is gone. That is harmless if the command has since found it without a leader.
   const isExplained = ({ member, writtenAt }: (typeof notes)[number]): boolean =>
     plan.survey.running.includes(member) &&
-    plan.witness.notes.some((known) => known.member === member && known.writtenAt === writtenAt);
+    plan.witness.notes.some((planned) => planned.member === member && planned.writtenAt === writtenAt);
   const isSeen = (note: (typeof notes)[number]): boolean => note.writtenAt > startedAt && !isExplained(note);
   const mayRead = world.objects.faults.get(machine) !== "down";
   check(
     plan.clone !== undefined || !mayRead || !notes.some(isSeen),
-    () => `${ordered()}, although a voter has written to the witness meanwhile`,
+    () => `${describeRecovery()}, although a voter has written to the witness meanwhile`,
   );
 }
 

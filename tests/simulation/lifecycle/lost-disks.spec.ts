@@ -1,4 +1,4 @@
-// Goal: after the loss of disks, a cluster serves the data that are left, or nothing. Method: each scene runs in the worlds of many seeds,
+// Goal: after the loss of disks, a cluster serves the data that are left, or nothing. Method: each scenario runs in the worlds of many seeds,
 // which differ in their topology, their flags and the order of their steps.
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { ACTIVE_RECORD } from "@quorate/lifecycle";
@@ -10,24 +10,24 @@ import type { Machine } from "./machine";
 import { recover } from "./recover";
 import { World } from "./world";
 
-const SEEDS = Array.from({ length: 150 }, (_, at) => FIRST_SEED_WITHOUT_IDS + at);
+const SEEDS = Array.from({ length: 150 }, (_, index) => FIRST_SEED_WITHOUT_IDS + index);
 
-async function pass(world: World, seconds: number): Promise<void> {
+async function advance(world: World, seconds: number): Promise<void> {
   for (let left = seconds; left > 0; left -= 1) await world.tick();
 }
 
-/** Runs a scene in each world that fits, once its cluster serves. */
+/** Runs a scenario in each world that fits, once its cluster serves. */
 async function inWorlds(
   fits: (world: World) => boolean,
-  scene: (world: World) => Promise<void>,
+  scenario: (world: World) => Promise<void>,
 ): Promise<void> {
   const worlds = SEEDS.map((seed) => ({ seed, world: new World(seed) })).filter(
     ({ world }) => !world.hasInitialBackup && fits(world),
   );
   expect(worlds.length).toBeGreaterThan(20);
   for (const { seed, world } of worlds) {
-    await pass(world, 10);
-    await scene(world).catch((cause: Error) =>
+    await advance(world, 10);
+    await scenario(world).catch((cause: Error) =>
       Promise.reject(new Error(`seed ${seed}: ${cause.message}`, { cause })),
     );
   }
@@ -42,16 +42,16 @@ function wipe(machines: readonly Machine[]): void {
 
 async function startAll(world: World): Promise<void> {
   for (const machine of world.machines) machine.start();
-  await pass(world, 30);
+  await advance(world, 30);
 }
 
 async function startInAnyOrder(world: World): Promise<void> {
   const order = new Map(world.machines.map((machine) => [machine, randomInteger(world.prng, 0, 1000)]));
   for (const machine of world.machines.toSorted((a, b) => order.get(a)! - order.get(b)!)) {
     machine.start();
-    await pass(world, randomPick(world.prng, [0, 1, 40]));
+    await advance(world, randomPick(world.prng, [0, 1, 40]));
   }
-  await pass(world, 20);
+  await advance(world, 20);
 }
 
 /** Gives all machines a target. Those of `holders` get a backup. */
@@ -67,7 +67,7 @@ function backUp(world: World, holders: readonly Machine[]): void {
 
 /** `quorate restore` on these machines, with all machines as the members. */
 function restore(world: World, machines: readonly Machine[], revision: number): Origin {
-  const listed = world.machines.map(({ name }, at) => ({ id: BigInt(at + 1), name }));
+  const listed = world.machines.map(({ name }, index) => ({ id: BigInt(index + 1), name }));
   const members = world.membersOf(listed);
   const clusterId = world.givesIds ? FLAGS_CLUSTER_ID : 2n * world.nextId();
   const source = { clusterId: 1n, index: 1, revision };
@@ -119,9 +119,9 @@ describe("empty initial members", () => {
         joiner.end();
         expect(recover(joiner)).toBeUndefined();
         joiner.start();
-        await pass(world, 30);
+        await advance(world, 30);
         await startAll(world);
-        await pass(world, 60);
+        await advance(world, 60);
         expect(new Set(served(world))).toEqual(new Set([joiner.node!.data.origin!.name]));
       },
     ));
@@ -175,7 +175,7 @@ describe("empty initial members", () => {
         await startAll(world);
         expect([world.nodes.length, blind.wait?.text]).toEqual([0, expect.stringContaining("no answer")]);
         blind.target = target;
-        await pass(world, 10);
+        await advance(world, 10);
         expect(served(world)).not.toContain(undefined);
       },
     ));
@@ -204,9 +204,9 @@ describe("a restore", () => {
     inWorlds(
       (world) => world.founders.length >= 3,
       async (world) => {
-        const [wanted, ...others] = world.machines as [Machine, ...Machine[]];
+        const [chosen, ...others] = world.machines as [Machine, ...Machine[]];
         wipe(world.machines);
-        const { name } = restore(world, [wanted], 5);
+        const { name } = restore(world, [chosen], 5);
         restore(world, others, 9);
         await startInAnyOrder(world);
         const expectChoice = (machines: readonly Machine[]): void => {
@@ -220,8 +220,8 @@ describe("a restore", () => {
           }
         };
         expectChoice(world.machines);
-        wanted.end();
-        await pass(world, 30);
+        chosen.end();
+        await advance(world, 30);
         expectChoice(others);
         wipe(others);
         await startAll(world);
@@ -234,12 +234,12 @@ describe("a restore", () => {
     inWorlds(
       (world) => world.founders.length === 3,
       async (world) => {
-        const [one, other, empty] = world.machines as [Machine, Machine, Machine];
+        const [first, other, empty] = world.machines as [Machine, Machine, Machine];
         wipe(world.machines);
-        restore(world, [one], 5);
+        restore(world, [first], 5);
         restore(world, [other], 9);
-        for (const machine of [one, other]) machine.start();
-        await pass(world, 5);
+        for (const machine of [first, other]) machine.start();
+        await advance(world, 5);
         await startAll(world);
         expect([world.leaders.length, empty.wait?.remedy]).toEqual([0, { kind: "choose-restore" }]);
       },

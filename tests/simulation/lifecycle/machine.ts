@@ -35,8 +35,8 @@ import { Killed, StartHost } from "./start-host";
 import { check } from "./violation";
 
 const NO_LOG = { warn: (): void => undefined };
-/** A member with a leader looks around this rarely. */
-const LED_REVIEW_MS = 4000;
+/** A member with a leader checks for other clusters only at this interval. */
+const REVIEW_INTERVAL_WITH_LEADER_MS = 4000;
 
 /** Why a process has ended by itself. */
 export type Ending =
@@ -60,10 +60,11 @@ export class Machine {
   lastReview: Review = {};
   /** What a listing of its `--backup-target` gives. */
   target: Answers["backups"] = { kind: "listed", last: undefined, listedAt: 0 };
-  /** What it finds out about `--initial-backup`. */
+  /** The result of the check of `--initial-backup`. */
   initialBackup: Answers["initialBackup"] = "allowed";
-  #idle: (failure?: unknown) => void = () => undefined;
-  #metSince: number | undefined;
+  #onIdle: (failure?: unknown) => void = () => undefined;
+  /** Since when the member has seen the brokers of another cluster. */
+  #otherBrokersSeenSince: number | undefined;
 
   constructor(
     readonly world: Chronicle & { readonly network: Network<Machine>; readonly machines: readonly Machine[] },
@@ -80,8 +81,8 @@ export class Machine {
   }
 
   /** What the log says about the end of the last process. */
-  describe(ending: Ending): Omit<RefusalDescription, "code"> {
-    switch (ending.kind) {
+  describe(exitReason: Ending): Omit<RefusalDescription, "code"> {
+    switch (exitReason.kind) {
       case "removed":
         return { text: "removed" };
       case "id-in-use":
@@ -89,7 +90,7 @@ export class Machine {
       case "other-member":
         return { text: "Check which data directory belongs to this member" };
       default:
-        return describeRefusal(ending, this.flags, this.name);
+        return describeRefusal(exitReason, this.flags, this.name);
     }
   }
 
@@ -100,9 +101,9 @@ export class Machine {
     const { identity, addresses } = this.disk.record;
     const { formerPeers = [] } = addresses;
     const followsList = this.node?.data.commit && !mayBeClone(addresses);
-    const first = [...this.flags.givenPeers, ...(followsList ? [] : network.peers)];
+    const initialPeers = [...this.flags.givenPeers, ...(followsList ? [] : network.peers)];
     return [
-      ...first.filter((url) => network.avoided?.includes(url) !== true),
+      ...initialPeers.filter((url) => network.avoided?.includes(url) !== true),
       ...(followsList ? [...identity!.peers, ...formerPeers] : this.host!.called),
     ];
   }
@@ -110,17 +111,20 @@ export class Machine {
   start(): void {
     if (this.host !== undefined) return;
     this.ending = undefined;
-    const host = new StartHost(this, () => this.#idle());
+    const host = new StartHost(this, () => this.#onIdle());
     host.resume = () => void this.#run(host);
     this.host = host;
   }
 
-  end(why?: Ending): void {
-    if (why !== undefined) this.world.note(`${this.name} ends: ${this.describe(why).text}`);
+  end(reason?: Ending): void {
+    if (reason !== undefined) this.world.note(`${this.name} ends: ${this.describe(reason).text}`);
     if (this.node !== undefined) this.node.leader = undefined;
-    this.host = this.node = this.wait = this.#metSince = undefined;
+    this.host = undefined;
+    this.node = undefined;
+    this.wait = undefined;
+    this.#otherBrokersSeenSince = undefined;
     this.lastReview = {};
-    this.ending = why;
+    this.ending = reason;
     this.world.network.changed();
   }
 
@@ -132,7 +136,7 @@ export class Machine {
   /** Lets the starting process take its steps, until it waits, runs or ends. */
   advance(): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#idle = (failure) => (failure === undefined ? resolve() : reject(failure as Error));
+      this.#onIdle = (failure) => (failure === undefined ? resolve() : reject(failure as Error));
       this.host!.resume!();
     });
   }
@@ -153,13 +157,13 @@ export class Machine {
       world.network.changed();
     }
     const hasOrder = (disk.restoreOrder ?? disk.inPlaceOrder) !== undefined;
-    const isCalm =
+    const isSteady =
       node.leader &&
       !this.otherCluster &&
-      this.#metSince === undefined &&
+      this.#otherBrokersSeenSince === undefined &&
       !hasOrder &&
       this.callers().length === 0;
-    if (isCalm && world.now % LED_REVIEW_MS !== 0) return;
+    if (isSteady && world.now % REVIEW_INTERVAL_WITH_LEADER_MS !== 0) return;
     const voters = members.filter(
       ({ id }) => id !== node.id && node.membership.configuration.incoming.includes(id),
     );
@@ -171,14 +175,14 @@ export class Machine {
         members,
         memberId: node.id,
       },
-      ...{ cluster: this.host!.network!.cluster, lineage: node.lineage, own: copyStatusOf(node) },
+      ...{ cluster: this.host!.network!.cluster, lineage: node.lineage, own: toCopyStatus(node) },
       writes: {
         after: appliedOf(node.data).wroteAt ?? 0,
         isUnused: node.isUnused,
         lacks: (entry) => node.lacks(entry),
       },
       otherRestores: this.lastReview.otherRestores,
-      metMs: world.now - (this.#metSince ?? world.now),
+      metMs: world.now - (this.#otherBrokersSeenSince ?? world.now),
       heard: {
         notices: this.linkedNodes().map(({ notice }) => notice),
         ...(!world.isSeparateNode && {
@@ -193,14 +197,14 @@ export class Machine {
       },
     });
     const { changes = [], restarts, refusal, meetsOtherBrokers, calls = [] } = this.lastReview;
-    this.#metSince = meetsOtherBrokers === true ? (this.#metSince ?? world.now) : undefined;
+    this.#otherBrokersSeenSince = meetsOtherBrokers === true ? (this.#otherBrokersSeenSince ?? world.now) : undefined;
     for (const url of calls) this.host!.called.add(url);
     if (calls.length > 0 || changes.length > 0) world.network.changed();
     if (refusal !== undefined) return this.end(refusal.reason);
     if (changes.length > 0) storeRecord(disk, changes.reduce(applyChange, disk.record));
     if (restarts !== true) return;
     this.restart();
-    // A regretted or repeated order must find its members at any step.
+    // A cancelled or repeated recovery must cope with members that were killed at any step.
     if (world.now < world.interruptsUntil && randomChance(world.prng, 0.3))
       this.host!.changesLeft = randomInteger(world.prng, 1, 6);
   }
@@ -252,7 +256,7 @@ export class Machine {
     const { record } = this.disk;
     return this.node === undefined
       ? founderAnswer(record, this.flags, this.host!)
-      : { kind: "begun", agreement: record.agreement, copy: copyStatusOf(this.node) };
+      : { kind: "begun", agreement: record.agreement, copy: toCopyStatus(this.node) };
   }
 
   async #run(host: StartHost): Promise<void> {
@@ -261,40 +265,42 @@ export class Machine {
     } catch (error) {
       if (error instanceof StartRefusedError) this.end(error.reason);
       else if (error instanceof Killed) this.end();
-      else return this.#idle(error);
+      else return this.#onIdle(error);
     }
-    this.#idle();
+    this.#onIdle();
   }
 
-  #open({ identity, lineage, data: how }: Run): void {
+  #open({ identity, lineage, data: dataAction }: Run): void {
     const { disk, world } = this;
     const memberId = identity.memberId as MemberId;
     const { clusterId } = identity;
-    world.note(`${this.name} runs (${how}) as ${memberId} in cluster ${clusterId}`);
+    world.note(`${this.name} runs (${dataAction}) as ${memberId} in cluster ${clusterId}`);
     check(
-      how !== "open" || retirementIn(disk.record, clusterId) === undefined,
+      dataAction !== "open" || retirementIn(disk.record, clusterId) === undefined,
       () => `${this.name} votes again with data that it has retired`,
     );
-    const stored = how === "create" ? undefined : disk.data!;
-    if (stored && (stored.memberId !== memberId || (how === "open" && stored.clusterId !== clusterId)))
+    const stored = dataAction === "create" ? undefined : disk.data!;
+    if (stored && (stored.memberId !== memberId || (dataAction === "open" && stored.clusterId !== clusterId)))
       return this.end({ kind: "other-member" });
     const blank = { memberId, clusterId, origin: undefined, term: 0, log: [], commit: 0, starts: 0 };
-    const data: Data =
-      how === "force" ? this.#forced(disk.data!, clusterId) : how === "create" ? blank : disk.data!;
-    if (how === "create") checkFirstStart(this, memberId, lineage);
-    if (how === "create" && identity.origin === "founder")
+    let data: Data;
+    if (dataAction === "force") data = this.#forceNewCluster(disk.data!, clusterId);
+    else if (dataAction === "create") data = blank;
+    else data = disk.data!;
+    if (dataAction === "create") checkFirstStart(this, memberId, lineage);
+    if (dataAction === "create" && identity.origin === "founder")
       Object.assign(data, { ...world.foundingOf(lineage, this.flags), commit: 1, term: 1 });
     if (data.origin !== undefined) data.origin.identity ??= lineage;
     data.starts += 1;
     const formerId = disk.data?.clusterId;
     disk.data = data;
-    const active = markActive({ ...disk.record, ...(how === "force" && { lineage }) });
+    const active = markActive({ ...disk.record, ...(dataAction === "force" && { lineage }) });
     storeRecord(disk, world.givesIds ? active : markRunning(active, identity, [this.url]), formerId);
     this.wait = undefined;
     // Of two raft-nodes with one id, the later one ends. The brokers of two members with one name don't connect.
-    const twin = this.linkedNodes().find(({ id, data }) => id === memberId && data.clusterId === clusterId);
-    if (twin !== undefined && world.isSeparateNode) return this.end();
-    if (twin !== undefined && twin.machine.name !== this.name) return this.end({ kind: "id-in-use" });
+    const duplicate = this.linkedNodes().find(({ id, data }) => id === memberId && data.clusterId === clusterId);
+    if (duplicate !== undefined && world.isSeparateNode) return this.end();
+    if (duplicate !== undefined && duplicate.machine.name !== this.name) return this.end({ kind: "id-in-use" });
     // A raft-node with data connects only now.
     this.host!.network ??= {
       cluster: identity.cluster,
@@ -303,11 +309,11 @@ export class Machine {
       peers: [],
     };
     // A gateway may follow a forced cluster, because an operator has made it.
-    this.node = new Node(this, data, how === "force" ? { ...lineage, restoredIndex: 0 } : lineage);
+    this.node = new Node(this, data, dataAction === "force" ? { ...lineage, restoredIndex: 0 } : lineage);
     world.network.changed();
   }
 
-  #forced(data: Data, clusterId: bigint): Data {
+  #forceNewCluster(data: Data, clusterId: bigint): Data {
     if (data.clusterId === clusterId) return data;
     const last = lastOf(data);
     const member = { id: data.memberId, name: this.name, peerUrls: [this.url], clientUrls: [] };
@@ -321,7 +327,7 @@ export class Machine {
   }
 }
 
-function copyStatusOf({ data, lineage: { clusterId, mark }, leader }: Node): CopyStatus {
+function toCopyStatus({ data, lineage: { clusterId, mark }, leader }: Node): CopyStatus {
   const { revision } = appliedOf(data);
   return {
     clusterId,

@@ -34,20 +34,20 @@ interface Member {
 const FAILURE = "the store is down";
 const RENEWAL_SECONDS = 5;
 
-/** One node's use of the witness. The claims, the counting, the plans and the reports are the real ones. A tick is one election timeout. */
+/** One node's use of the witness. The claims, the counting of quorums, the plans and the reports are the product's own code. A tick is one election timeout. */
 export class MemberWitness {
   readonly #witness: Witness;
-  readonly #seen = new Map<string, Pick<Seen, "object" | "missed" | "failure">>();
-  /** When the last note for each object was written. */
-  readonly #notedAt = new Map<string, number>();
+  readonly #lastReadings = new Map<string, Pick<Seen, "object" | "missed" | "failure">>();
+  /** When the last witness note for each witness key was written. */
+  readonly #noteWrittenAt = new Map<string, number>();
   /** The committed writes at each of the last seconds in which this member has led with a working store, the newest first. */
   #recentWrites: { readonly object: string; readonly writes: bigint }[] = [];
   /** The protected writes when the store has last granted a claim. */
   readonly #protectedAtClaim = new Map<string, bigint>();
-  #known: Configuration | undefined;
+  #lastConfiguration: Configuration | undefined;
   #secondsKeptUp = 0;
   /** The configuration that this leader has last found at all voters. */
-  #finished: Configuration | undefined;
+  #finishedConfiguration: Configuration | undefined;
 
   constructor(private readonly member: Member) {
     this.#witness = new Witness({ memberId: member.id, electionTimeoutTicks: 1 }, this);
@@ -72,7 +72,7 @@ export class MemberWitness {
       hasLeader: member.leader !== undefined,
       leading,
       changeFailure: undefined,
-      seen: (object) => this.#seen.get(object),
+      seen: (object) => this.#lastReadings.get(object),
     });
   }
 
@@ -85,11 +85,11 @@ export class MemberWitness {
   /** Called when this member is elected. The check holds also after disks have gone back in time. */
   checkElection(electors: readonly Member[]): void {
     const { data, machine } = this.member;
-    if (isQuorum(this.configuration, among(electors))) return;
-    for (const object of Object.values(objectsOf(this.configuration)))
+    if (isQuorum(this.configuration, isAmong(electors))) return;
+    for (const witnessKey of Object.values(objectsOf(this.configuration)))
       check(
-        !this.#core.claims.has(object) ||
-          includes(lastOf(data).writes, this.#protectedAtClaim.get(object) ?? 0n),
+        !this.#core.claims.has(witnessKey) ||
+          includes(lastOf(data).writes, this.#protectedAtClaim.get(witnessKey) ?? 0n),
         () => `${machine.name} leads by a claim, without a write that is older than a note`,
       );
   }
@@ -101,8 +101,8 @@ export class MemberWitness {
     const { incomingObject: newest } = this.configuration;
     const isWriting = leader !== undefined && term === data.term && isVoter(this.configuration, id);
     const leads = leader === this.member;
-    for (const object of isWriting ? Object.values(objectsOf(this.configuration)) : []) {
-      if (now - (this.#notedAt.get(object) ?? -Infinity) < NOTE_MS) continue;
+    for (const witnessKey of isWriting ? Object.values(objectsOf(this.configuration)) : []) {
+      if (now - (this.#noteWrittenAt.get(witnessKey) ?? -Infinity) < NOTE_MS) continue;
       const { clusterId, mark } = lineage;
       const note = {
         member: id,
@@ -113,8 +113,8 @@ export class MemberWitness {
         latencyMs: 0,
         isStopped: false,
       };
-      objects.writeNote(machine, object, note, writes, leads);
-      this.#notedAt.set(object, now);
+      objects.writeNote(machine, witnessKey, note, writes, leads);
+      this.#noteWrittenAt.set(witnessKey, now);
     }
     if (!isWriting || !leads || newest === undefined || objects.faults.has(machine))
       return void (this.#recentWrites = []);
@@ -125,41 +125,41 @@ export class MemberWitness {
   }
 
   isQuorum(members: readonly Member[]): boolean {
-    return isQuorum(this.configuration, among(members), this.#core.claims);
+    return isQuorum(this.configuration, isAmong(members), this.#core.claims);
   }
 
   claimAsCandidate(granting: readonly Member[]): void {
-    this.#core.claimAsCandidate(among(granting));
+    this.#core.claimAsCandidate(isAmong(granting));
   }
 
-  /** Does what a leader does every second: it claims if it must, and deletes former objects. */
+  /** Does what a leader does every second: it claims the witness if it must, and deletes former witness keys. */
   lead(keepingUp: readonly Member[]): void {
     const { configuration } = this;
     const { machine, data } = this.member;
-    const claim = this.#core.neededClaim(among(keepingUp));
+    const claim = this.#core.neededClaim(isAmong(keepingUp));
     if (claim !== undefined) this.#core.claim(claim);
     const isReturning =
-      this.#core.claims.size > 0 && includesMajority(configuration.incoming, among(keepingUp));
+      this.#core.claims.size > 0 && includesMajority(configuration.incoming, isAmong(keepingUp));
     this.#secondsKeptUp = isReturning ? this.#secondsKeptUp + 1 : 0;
-    const knowing = keepingUp.filter((one) => appliedOf(one.data).membership.configuration === configuration);
-    if (!isJoint(configuration) && configuration.incoming.every(among(knowing)))
-      this.#finished = configuration;
+    const upToDate = keepingUp.filter((member) => appliedOf(member.data).membership.configuration === configuration);
+    if (!isJoint(configuration) && configuration.incoming.every(isAmong(upToDate)))
+      this.#finishedConfiguration = configuration;
     const { witness } = appliedOf(data).membership;
     if (witness !== undefined && mayDeleteFormerObjects(witness, { role: "leader", witness: this.#status }))
       machine.world.objects.delete(machine, witness.formerObjects);
   }
 
-  /** Returns the next change on the way to an open object at `address`. The test of a store needs all voters that are up. */
+  /** Returns the next membership change on the way to an unclaimed witness key at `address`. The test of a store needs all voters that are up. */
   nextChange(up: readonly Member[], address = this.address): MembershipChange | undefined {
     const { machine, data } = this.member;
     const { membership } = appliedOf(data);
     const { objects } = machine.world;
     const plan = planWitness(address, membership, this.#status);
-    const isOrdered = address !== this.address;
-    const seeing = up.filter((one) => !objects.faults.has(one.machine));
-    if (plan === undefined || !seeing.includes(this.member) || (plan.needsTest && seeing.length < up.length))
+    const isRequestedByOperator = address !== this.address;
+    const reachingStore = up.filter((member) => !objects.faults.has(member.machine));
+    if (plan === undefined || !reachingStore.includes(this.member) || (plan.needsTest && reachingStore.length < up.length))
       return undefined;
-    if (plan.needsObject && !isOrdered && !includesMajority(this.configuration.incoming, among(seeing)))
+    if (plan.needsObject && !isRequestedByOperator && !includesMajority(this.configuration.incoming, isAmong(reachingStore)))
       return undefined;
     if (isOldVersion(membership.clusterVersion))
       return { kind: "raise-version", version: CLUSTER_VERSION_MAX };
@@ -173,34 +173,34 @@ export class MemberWitness {
     const { objects } = machine.world;
     let missed: LogEnd | undefined;
     let protectedWrites = 0n;
-    const isForbidden = (found: StoredObject): boolean => {
+    const isForbidden = (stored: StoredObject): boolean => {
       const notes = objects.notesOf(object).filter((note) => isSameCluster(note, this.member.lineage));
       const lacks = (entry: LogEnd): boolean => this.member.lacks(entry);
       protectedWrites = objects.protectedWrites.get(object) ?? 0n;
       missed = forbiddingEntry(
-        found,
+        stored,
         notes.map(({ committed }) => committed),
         { id: this.member.id, lacks },
       );
       return missed !== undefined;
     };
-    objects.ask(machine, object, claim, isForbidden, (found) => {
-      const seen = found
-        ? { object: found, missed: missed as EntryId | undefined }
-        : { ...this.#seen.get(object), failure: FAILURE };
-      this.#seen.set(object, seen);
-      const state = found && missed ? { kind: "missing" } : (found ?? { kind: "unknown" });
+    objects.ask(machine, object, claim, isForbidden, (stored) => {
+      const reading = stored
+        ? { object: stored, missed: missed as EntryId | undefined }
+        : { ...this.#lastReadings.get(object), failure: FAILURE };
+      this.#lastReadings.set(object, reading);
+      const state = stored && missed ? { kind: "missing" } : (stored ?? { kind: "unknown" });
       if (!this.#core.answered(object, state as ObjectState)) return;
-      if (found?.kind === "claimed" && found.half.includes(this.member.id))
+      if (stored?.kind === "claimed" && stored.half.includes(this.member.id))
         this.#protectedAtClaim.set(object, protectedWrites);
-      machine.world.note(`${machine.name} hears of the claim of ${object}`, found);
+      machine.world.note(`${machine.name} hears of the claim of ${object}`, stored);
     });
   }
 
-  /** The model has no event for an applied entry, so each access looks for a new configuration. */
+  /** The real witness core. The model has no event for an applied entry, so each access checks for a new configuration. */
   get #core(): Witness {
-    if (this.#known !== this.configuration) this.#witness.reconfigured();
-    this.#known = this.configuration;
+    if (this.#lastConfiguration !== this.configuration) this.#witness.reconfigured();
+    this.#lastConfiguration = this.configuration;
     return this.#witness;
   }
 
@@ -211,12 +211,12 @@ export class MemberWitness {
       object,
       claims: this.#core.claims,
       stopping: [],
-      isChangeFinished: this.#finished === this.configuration,
+      isChangeFinished: this.#finishedConfiguration === this.configuration,
       isRenewalDue: object === "missing" || (object === "claimed" && this.#secondsKeptUp >= RENEWAL_SECONDS),
     };
   }
 }
 
-function among(members: readonly Member[]): (id: MemberId) => boolean {
+function isAmong(members: readonly Member[]): (id: MemberId) => boolean {
   return (id) => members.some((member) => member.id === id);
 }

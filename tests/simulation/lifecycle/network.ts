@@ -9,13 +9,13 @@ export interface Endpoint {
   calls(): readonly string[];
 }
 
-/** A direct connection between two raft-nodes. It matters only while their brokers are cut, so only then it exists here. */
-interface Direct<Machine extends Endpoint> {
+/** A direct link between two raft-nodes. It matters only while their brokers are partitioned, so the model has it only then. */
+interface ModelledDirectLink<Machine extends Endpoint> {
   readonly ends: readonly (readonly [Machine, Machine["node"]])[];
   readonly probes: BrokerProbes;
 }
 
-/** The brokers of all machines. Brokers of one name find each other through any that calls, but pass on no messages. */
+/** The brokers of all machines. Brokers with the same cluster name discover each other through any broker that dials them, but forward no messages. */
 export class Network<Machine extends Endpoint> {
   /** "a b": the machine at `a` can't open a connection to `b`. */
   readonly #blocked = new Set<string>();
@@ -24,22 +24,22 @@ export class Network<Machine extends Endpoint> {
   readonly #callers = new Map<Machine, Machine[]>();
   /** These machines reach only each other. */
   readonly #isolated = new Set<Machine>();
-  #directs: Direct<Machine>[] = [];
+  #directLinks: ModelledDirectLink<Machine>[] = [];
 
   constructor(private readonly machines: () => readonly Machine[]) {}
 
   block(from: Endpoint, to: Endpoint): void {
     this.#blocked.add(`${from.url} ${to.url}`);
-    this.#directs = this.#directs.filter(({ ends }) => !ends.every(([end]) => end === from || end === to));
+    this.#directLinks = this.#directLinks.filter(({ ends }) => !ends.every(([end]) => end === from || end === to));
     this.changed();
   }
 
   /** Cuts both directions between two groups. */
-  separate(some: readonly Endpoint[], others: readonly Endpoint[]): void {
-    for (const one of some)
+  separate(group: readonly Endpoint[], others: readonly Endpoint[]): void {
+    for (const endpoint of group)
       for (const other of others) {
-        this.block(one, other);
-        this.block(other, one);
+        this.block(endpoint, other);
+        this.block(other, endpoint);
       }
   }
 
@@ -48,34 +48,34 @@ export class Network<Machine extends Endpoint> {
     const peers = machine.node === undefined ? [] : this.linked(machine).filter(({ node }) => node);
     this.separate(
       [machine],
-      this.machines().filter((one) => one !== machine),
+      this.machines().filter((other) => other !== machine),
     );
     for (const peer of peers)
-      this.#directs.push({
+      this.#directLinks.push({
         ends: [machine, peer].map((end) => [end, end.node]),
         probes: new BrokerProbes(now),
       });
   }
 
-  /** Cuts the direct connections of a machine. Its messages then take the way through the brokers, if there is one. */
+  /** Cuts the direct links of a machine. Its messages then go through the brokers, if those are connected. */
   cutDirect(machine: Machine): void {
-    this.#directs = this.#directs.filter(({ ends }) => ends.every(([end]) => end !== machine));
+    this.#directLinks = this.#directLinks.filter(({ ends }) => ends.every(([end]) => end !== machine));
   }
 
   /** Does what `DirectLink` does with each message. */
   probe(now: number): void {
-    this.#directs = this.#directs.filter(({ ends: [one, other], probes }) => {
+    this.#directLinks = this.#directLinks.filter(({ ends: [first, other], probes }) => {
       probes.peerRuns();
-      if (probes.isDue(now) && this.linked(one![0]).includes(other![0])) probes.answered();
+      if (probes.isDue(now) && this.linked(first![0]).includes(other![0])) probes.answered();
       return !probes.areLost;
     });
   }
 
-  /** The raft-nodes that get the Raft messages of this machine, by any way. */
+  /** The raft-nodes that get the Raft messages of this machine, over brokers or direct links. */
   raftPeers(machine: Machine): NonNullable<Machine["node"]>[] {
     const linked = this.linkedNodes(machine);
-    if (this.#directs.length === 0) return linked;
-    const direct = this.#directs
+    if (this.#directLinks.length === 0) return linked;
+    const direct = this.#directLinks
       .filter(
         ({ ends }) => ends.every(([end, node]) => end.node === node) && ends.some(([end]) => end === machine),
       )
@@ -107,8 +107,8 @@ export class Network<Machine extends Endpoint> {
 
   reach(from: Machine, url: string): Machine | undefined {
     if (this.#blocked.size > 0 && this.#blocked.has(`${from.url} ${url}`)) return undefined;
-    const found = this.machines().find((machine) => machine.url === url);
-    return found && this.#isolated.has(found) === this.#isolated.has(from) ? found : undefined;
+    const target = this.machines().find((machine) => machine.url === url);
+    return target && this.#isolated.has(target) === this.#isolated.has(from) ? target : undefined;
   }
 
   callersOf(called: Machine): Machine[] {
@@ -123,14 +123,14 @@ export class Network<Machine extends Endpoint> {
   linked(machine: Machine): Machine[] {
     return cached(this.#links, machine, () => {
       const name = machine.host?.network?.brokerCluster;
-      const alike = this.machines().filter(
+      const sameBrokerCluster = this.machines().filter(
         ({ host }) => name !== undefined && host?.network?.brokerCluster === name,
       );
-      const found = new Set([machine]);
-      for (const one of found)
-        for (const other of alike)
-          if (this.callersOf(one).includes(other) || this.callersOf(other).includes(one)) found.add(other);
-      return [...found]
+      const discovered = new Set([machine]);
+      for (const member of discovered)
+        for (const other of sameBrokerCluster)
+          if (this.callersOf(member).includes(other) || this.callersOf(other).includes(member)) discovered.add(other);
+      return [...discovered]
         .slice(1)
         .filter((other) => this.reach(machine, other.url) ?? this.reach(other, machine.url));
     });

@@ -41,7 +41,7 @@ import { MemberWitness } from "./member-witness";
 import type { Endpoint, Network } from "./network";
 import { check } from "./violation";
 
-/** The machine of a node. */
+/** The machine on which a node runs, as the node and the checks see it. */
 export interface Place extends Endpoint {
   readonly name: string;
   readonly flags: Flags;
@@ -59,28 +59,25 @@ export interface Place extends Endpoint {
 
 const LIMITS = { lostAfterMs: 2000, stableAfterMs: 2000, spareAfterMs: 6000, perHourMax: 1000 };
 /** A leader appends entries for this many seconds after it has lost its majority. */
-const LONELY_TICKS = 3;
+const TICKS_WITHOUT_QUORUM_MAX = 3;
 /** A candidate that lacks a voter's committed entry leaves the others this many seconds to elect one of themselves. */
 const CONTRADICTED_TICKS = 10;
 
-/**
- * A running raft-node. Raft itself is only modelled, in whole rounds of replication and whole elections, because the simulation beside
- * this one proves it. The rules of healing and of the membership are the real ones.
- */
+/** A running raft-node. Raft itself is only modelled, in complete rounds of replication and complete elections, because the cluster simulation tests the real one. The rules of healing and of the membership are the product's own code. */
 export class Node {
-  /** The leader that this node has heard in the last round. */
+  /** The leader from which this node has received a message in the last round. */
   leader: Node | undefined;
   /** Its disk hangs: it answers, but stores nothing. */
   isStalled = false;
-  /** Its Raft stands still, in a split brain. */
+  /** True in a split brain, during which the node's Raft stands still. */
   readonly isFenced: boolean;
   readonly witness: MemberWitness | undefined;
   readonly #health = new HealthRecord(2000);
   /** The latest start of each peer. Its node stands for the boot nonce, which tells two starts with one number apart. */
   readonly #starts = new Map<MemberId, { readonly starts: number; readonly node: Node }>();
-  /** As a candidate, it has heard of a committed entry that it lacks. So it uses no claim. */
+  /** True if, as a candidate, it has learned of a committed entry that it lacks. It then uses no claim of the witness. */
   #lacksCommitted = false;
-  #lonelyTicks = 0;
+  #ticksWithoutQuorum = 0;
   #contradictedTicks = 0;
   #preferred: PreferredLeader | undefined;
 
@@ -118,7 +115,7 @@ export class Node {
     return appliedOf(this.data).membership;
   }
 
-  /** It has followed a recovery, and lacks its entry. Raft is in repair mode then. */
+  /** True if the node has followed a recovery, and lacks its log entry. Raft is in repair mode then. */
   get awaitsRecovery(): boolean {
     return awaitedRecovery(this.lineage, endOf(this.data)) !== undefined;
   }
@@ -151,7 +148,7 @@ export class Node {
     return [this, ...this.#followers()].filter(({ isStalled }) => !isStalled);
   }
 
-  /** Hears the peers, which may know a later start of this member, or its removal. */
+  /** Does the handshake with the peers, which may know of a later start of this member, or of its removal. */
   greet(): void {
     if (this.isFenced) return;
     const peers = this.#raftPeers();
@@ -162,10 +159,10 @@ export class Node {
       const other = peer.data.origin;
       check(!own || !other || own === other, () => `${own!.name} takes messages of ${other!.name}`);
       const { starts } = this.data;
-      const known = peer.#starts.get(this.id);
-      if (known !== undefined && known.starts >= starts && known.node !== this)
+      const knownStart = peer.#starts.get(this.id);
+      if (knownStart !== undefined && knownStart.starts >= starts && knownStart.node !== this)
         return this.#retire({ state: "rolled-back" });
-      if (known?.node !== this) peer.#starts.set(this.id, { starts, node: this });
+      if (knownStart?.node !== this) peer.#starts.set(this.id, { starts, node: this });
       // The real `RemovalHandshake` needs a majority of this member's voters. The model believes any one peer, except an unlisted one
       // without a leader: it may be left from before the disks went back in time.
       const isIgnored = this.leader && !peer.leader && this.#member(peer.id) === undefined;
@@ -208,7 +205,8 @@ export class Node {
       () => `${this.machine.name} leads without an acknowledged write`,
     );
     this.leader = this;
-    this.#lonelyTicks = this.#contradictedTicks = 0;
+    this.#ticksWithoutQuorum = 0;
+    this.#contradictedTicks = 0;
     this.#health.forget();
     data.log = [...data.log, { ...lastOf(data), term }];
     this.machine.world.note(`${this.machine.name} leads ${origin!.name} in term ${term}`);
@@ -219,24 +217,24 @@ export class Node {
   lead(): void {
     const { data } = this;
     const { world } = this.machine;
-    const heard = this.#followers();
+    const followers = this.#followers();
     if (!this.isStalled) this.witness?.lead(this.acknowledging());
-    this.#lonelyTicks = this.#isQuorum([this, ...heard]) ? 0 : this.#lonelyTicks + 1;
-    const isDeposed = heard.some((peer) => peer.data.term > data.term);
-    if (isDeposed || this.#lonelyTicks > LONELY_TICKS || this.isStalled)
+    this.#ticksWithoutQuorum = this.#isQuorum([this, ...followers]) ? 0 : this.#ticksWithoutQuorum + 1;
+    const isDeposed = followers.some((peer) => peer.data.term > data.term);
+    if (isDeposed || this.#ticksWithoutQuorum > TICKS_WITHOUT_QUORUM_MAX || this.isStalled)
       return void (this.leader = undefined);
     data.ledAt = world.now;
-    this.#survey(heard);
-    const own = nextStep(this.#situation());
-    const unpublished = [this, ...heard].find(
+    this.#recordHealth(followers);
+    const healingStep = nextStep(this.#situation());
+    const unpublished = [this, ...followers].find(
       (node) => this.#member(node.id) !== undefined && !isPublished(node.#publication(), this.membership),
     );
     if (isJoint(this.membership.configuration)) this.propose({ kind: "leave-joint" });
     else if (unpublished !== undefined) this.propose(unpublished.#publication());
-    else if (own?.kind === "step") this.propose(own.change);
-    else this.#keepWitness();
-    // Clients repeat what a leader without a majority doesn't answer.
-    let puts = this.#lonelyTicks > 0 ? 3 : Number(randomChance(world.prng, 0.25));
+    else if (healingStep?.kind === "step") this.propose(healingStep.change);
+    else this.#maintainWitness();
+    // Clients retry the puts that a leader without a majority doesn't answer.
+    let puts = this.#ticksWithoutQuorum > 0 ? 3 : Number(randomChance(world.prng, 0.25));
     for (; puts > 0 && world.now >= (data.origin!.usedFrom ?? 0); puts -= 1) {
       const last = lastOf(data);
       const membership = last.membership.isUnused
@@ -245,7 +243,7 @@ export class Node {
       const put = { term: data.term, revision: last.revision + 1, writes: last.writes | world.nextWrite() };
       data.log = [...data.log, { ...last, ...put, membership, wroteAt: world.now }];
     }
-    if (!this.#isQuorum([this, ...heard.filter((peer) => peer.#follow(this))])) return;
+    if (!this.#isQuorum([this, ...followers.filter((peer) => peer.#follow(this))])) return;
     check(
       !data.origin!.isSound || includes(lastOf(data).writes, data.origin!.acknowledged),
       () => `${this.machine.name} commits beside another leader`,
@@ -253,24 +251,24 @@ export class Node {
     data.commit = data.log.length;
     data.origin!.acknowledged |= lastOf(data).writes;
     const staysVoter = isVoter(this.membership.configuration, this.id);
-    const successor = staysVoter && world.hasSites ? this.#betterLeader(heard) : undefined;
+    const successor = staysVoter && world.hasSites ? this.#betterLeader(followers) : undefined;
     if (staysVoter && successor === undefined) return;
     // A leader that has lost its vote, or that hands over, tells the others and steps down.
-    for (const peer of heard) if (peer.machine.node === peer) peer.#follow(this);
+    for (const peer of followers) if (peer.machine.node === peer) peer.#follow(this);
     this.leader = undefined;
     if (successor === undefined) return;
-    for (const peer of heard) peer.leader = undefined;
+    for (const peer of followers) peer.leader = undefined;
     successor.campaign();
   }
 
-  #keepWitness(): void {
+  #maintainWitness(): void {
     const change = this.witness?.nextChange(this.acknowledging());
     if (change !== undefined) this.propose(change);
   }
 
-  #betterLeader(heard: readonly Node[]): Node | undefined {
+  #betterLeader(followers: readonly Node[]): Node | undefined {
     const { placement, world } = this.machine;
-    const voters = heard.filter(
+    const voters = followers.filter(
       (peer) => peer.machine.node === peer && this.membership.configuration.incoming.includes(peer.id),
     );
     this.#preferred ??= new PreferredLeader(placement.leaderPriority, LIMITS.stableAfterMs);
@@ -296,7 +294,11 @@ export class Node {
     return true;
   }
 
-  /** A command of an operator. @returns Whether it has succeeded. */
+  /**
+   * Proposes an operator's membership change, and replicates it.
+   *
+   * @returns Whether it was committed.
+   */
   command(change: MembershipChange): boolean {
     if (!this.leads || !this.propose(change)) return false;
     this.lead();
@@ -323,7 +325,7 @@ export class Node {
     data.ledAt = this.machine.world.now;
     this.#contradictedTicks = 0;
     if (this.#isContradictedBy(log)) {
-      const fromIndex = data.log.findIndex((entry, at) => entry.term !== log[at]?.term) + 1;
+      const fromIndex = data.log.findIndex((entry, index) => entry.term !== log[index]?.term) + 1;
       this.#retire({ state: "diverged", fromIndex });
       return false;
     }
@@ -372,11 +374,11 @@ export class Node {
     return { kind: "publish", id: this.id, name, clientUrls: [url], clusterVersionMax, site, isStandby };
   }
 
-  #survey(heard: readonly Node[]): void {
+  #recordHealth(followers: readonly Node[]): void {
     const { members } = this.membership;
-    const present = [this, ...heard];
-    const isWhole = present.length === members.length;
-    const answering = isWhole ? [] : heard.flatMap((node) => node.peers().map(({ id }) => id));
+    const present = [this, ...followers];
+    const areAllPresent = present.length === members.length;
+    const answering = areAllPresent ? [] : followers.flatMap((node) => node.peers().map(({ id }) => id));
     const sightings = members.map(({ id: member }) => {
       const node = present.find(({ id }) => id === member);
       const report = node && {
@@ -433,10 +435,10 @@ export class Node {
 }
 
 export function lacksEntry(data: Data, entry: LogEnd): boolean {
-  return lacks(logOf(data), entry as EntryId);
+  return lacks(toLogView(data), entry as EntryId);
 }
 
-function logOf({ log, compacted: index = 0 }: Data): Parameters<typeof lacks>[0] {
+function toLogView({ log, compacted: index = 0 }: Data): Parameters<typeof lacks>[0] {
   const contains = (entry: EntryId): boolean => log[entry.index - 1]?.term === entry.term;
   return { compacted: { index, term: log[index - 1]?.term ?? 0 }, contains } as Parameters<typeof lacks>[0];
 }

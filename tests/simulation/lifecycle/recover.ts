@@ -1,4 +1,4 @@
-// Hosts `planRecovery` as `quorate recover` does, and notes the truth beside each order.
+// Runs `planRecovery` as `quorate recover` does, and records the ground truth beside each recovery intent.
 import { randomPick } from "@quorate/base";
 import {
   admittedIdOf,
@@ -28,19 +28,19 @@ import { checkChoice, checkOrder, checkWitnessFinding } from "./loss-check";
 import type { Machine } from "./machine";
 import { clusterOf, localCopies, surveyFrom, type SurveyWithHolders } from "./survey";
 
-type Holders = SurveyWithHolders["holders"];
+type CopiesByDescription = SurveyWithHolders["holders"];
 
-/** Why the command waits: for the operator, or before it looks again. */
+/** What the command waits for: the operator at the prompt, or the time of its second check of the members or the witness. */
 export type Pause = "prompt" | "laterSurvey" | "laterWitness";
 
 const UNREAD_BACKUP = { name: BACKUP, why: "its store is down", need: "Make the store readable." };
 
 /** One run of `quorate recover`. It pauses where the command waits, so that accidents can happen meanwhile. */
 export class RecoverCommand {
-  #known: Pick<RecoveryFacts, "answers" | "confirmed"> = { answers: {} };
-  readonly #holders = new Map<Survey, Holders>();
+  #progress: Pick<RecoveryFacts, "answers" | "confirmed"> = { answers: {} };
+  readonly #copiesBySurvey = new Map<Survey, CopiesByDescription>();
   /** The question that is answered after the pause. */
-  #delayed: RecoveryQuestion | undefined;
+  #delayedQuestion: RecoveryQuestion | undefined;
   readonly #startedAt: number;
 
   constructor(
@@ -51,16 +51,20 @@ export class RecoverCommand {
     this.#startedAt = machine.world.now;
   }
 
-  /** Runs until the next pause. @returns `undefined` if the machine has an order now. */
+  /**
+   * Runs until the next pause.
+   *
+   * @returns The refusal or the pause, or `undefined` if the machine has a recovery intent now.
+   */
   run(): RecoveryRefusal | Pause | undefined {
     const { machine } = this;
-    if (this.#delayed !== undefined) this.#answer(this.#delayed);
-    this.#delayed = undefined;
+    if (this.#delayedQuestion !== undefined) this.#answer(this.#delayedQuestion);
+    this.#delayedQuestion = undefined;
     const options = { ...this.options, name: machine.name };
     for (;;) {
-      const directories = [directoryOf(machine)];
+      const directories = [toRecoveryDirectory(machine)];
       const step: RecoveryStep = planRecovery({
-        ...this.#known,
+        ...this.#progress,
         options,
         directories,
         revisionAfter: (newest) => newest + 1,
@@ -68,17 +72,17 @@ export class RecoverCommand {
       switch (step.kind) {
         case "ask":
           if (step.question.about === "laterSurvey" || step.question.about === "laterWitness") {
-            this.#delayed = step.question;
+            this.#delayedQuestion = step.question;
             return step.question.about;
           }
           this.#answer(step.question);
           break;
         case "confirm":
           this.#check(step.plan);
-          this.#known = { answers: {}, confirmed: step.plan };
+          this.#progress = { answers: {}, confirmed: step.plan };
           return "prompt";
         case "order":
-          return void this.#order(step.plan);
+          return void this.#storeIntent(step.plan);
         case "refuse":
           machine.world.note(`recover refuses at ${machine.name}: ${step.refusal.kind}`);
           return step.refusal;
@@ -91,16 +95,16 @@ export class RecoverCommand {
 
   #answer(question: RecoveryQuestion): void {
     const answer = "survey" in question ? readWitness(this.machine, question.survey) : this.#survey();
-    this.#known = { ...this.#known, answers: { ...this.#known.answers, [question.about]: answer } };
+    this.#progress = { ...this.#progress, answers: { ...this.#progress.answers, [question.about]: answer } };
   }
 
   #survey(): Survey {
     const local = localCopies(this.machine);
     const readable = local.filter(({ kind }) => this.canReadBackup || kind !== "backup");
-    const { survey: found, holders } = surveyFrom(this.machine, readable);
+    const { survey: readableSurvey, holders } = surveyFrom(this.machine, readable);
     const unread = readable.length < local.length ? [UNREAD_BACKUP] : [];
-    const survey = { ...found, gaps: [...found.gaps, ...unread] };
-    this.#holders.set(survey, holders);
+    const survey = { ...readableSurvey, gaps: [...readableSurvey.gaps, ...unread] };
+    this.#copiesBySurvey.set(survey, holders);
     return survey;
   }
 
@@ -109,32 +113,32 @@ export class RecoverCommand {
   }
 
   #check(plan: Plan): void {
-    // After a wait the disks are no longer those of the survey. `checkOrder` judges such a plan.
+    // After a wait the disks are no longer those of the survey. `checkRecoveryIntent` checks such a plan.
     if (plan.kind === "keep-side" || this.machine.world.now > this.#startedAt) return;
-    const holders = this.#holders.get(plan.survey)!;
+    const holders = this.#copiesBySurvey.get(plan.survey)!;
     checkChoice(plan.chosen, plan.survey, holders, this.#isDefault);
     checkWitnessFinding(plan, holders.get(plan.chosen)!);
   }
 
-  #order(plan: Plan): void {
+  #storeIntent(plan: Plan): void {
     const { machine } = this;
     const { world, disk } = machine;
-    if (plan.otherSide !== undefined) giveUp(machine, plan.otherSide);
+    if (plan.otherSide !== undefined) confirmLossOfSide(machine, plan.otherSide);
     if (plan.kind === "keep-side") {
       world.note(`${machine.name} keeps its side`);
       disk.inPlaceOrder = keepOrderFor(plan, world.now);
       return;
     }
-    const holders = this.#holders.get(plan.survey)!;
+    const holders = this.#copiesBySurvey.get(plan.survey)!;
     if (this.#isDefault) checkOrder(machine, plan, holders.get(plan.chosen)!, this.#startedAt);
-    if (plan.isInPlace) orderInPlace(machine, plan, holders);
-    else stage(machine, plan, holders);
+    if (plan.isInPlace) storeInPlaceIntent(machine, plan, holders);
+    else stageRestore(machine, plan, holders);
     if (plan.clone === undefined) world.objects.delete(machine, plan.survey.witnessObjects ?? []);
   }
 }
 
 /**
- * An operator who says yes at once, and does what a refusal names: goes to the machine with the fuller copy, or chooses a copy.
+ * Runs `quorate recover` as an operator who confirms at once, and does what a refusal advises: goes to the machine with the more up-to-date copy, or chooses a copy.
  *
  * @returns Why nothing was done.
  */
@@ -177,7 +181,7 @@ export function keepSide(machine: Machine): string | undefined {
   return isSplit ? recover(machine, { keep: true }) : "no split brain";
 }
 
-function directoryOf({ name, disk, node, world, flags }: Machine): RecoveryDirectory {
+function toRecoveryDirectory({ name, disk, node, world, flags }: Machine): RecoveryDirectory {
   return {
     path: name,
     record: disk.record,
@@ -198,22 +202,22 @@ function readWitness(machine: Machine, { witnessObjects = [] }: Survey): Witness
   };
 }
 
-function giveUp({ world }: Machine, { clusterId }: Ancestor): void {
+function confirmLossOfSide({ world }: Machine, { clusterId }: Ancestor): void {
   world.confirmLoss(
     world.origins.filter(({ identity }) => identity?.clusterId === clusterId),
     world.now + KEEP_GRACE_MS + 1000,
   );
 }
 
-function orderInPlace(machine: Machine, plan: NewClusterPlan, holders: Holders): void {
+function storeInPlaceIntent(machine: Machine, plan: NewClusterPlan, holders: CopiesByDescription): void {
   const { world, disk, name } = machine;
   const inUse = [...holders.values()].filter(({ kind }) => kind !== "quarantined");
-  world.confirmLoss(inUse.map((holder) => holder.disk.data!.origin!));
+  world.confirmLoss(inUse.map((dataCopy) => dataCopy.disk.data!.origin!));
   world.note(`${name} is recovered in place`);
   disk.inPlaceOrder = inPlaceOrderFor(plan, 2n * world.nextId() + 1n, world.now);
 }
 
-function stage(machine: Machine, plan: NewClusterPlan, holders: Holders): void {
+function stageRestore(machine: Machine, plan: NewClusterPlan, holders: CopiesByDescription): void {
   const { chosen, member } = plan;
   const { world, disk, name } = machine;
   const { record } = disk;
@@ -224,7 +228,7 @@ function stage(machine: Machine, plan: NewClusterPlan, holders: Holders): void {
   const inUse = [...holders].filter(([, { kind }]) => kind !== "quarantined");
   const replaced = [
     data.origin!,
-    ...inUse.map(([, holder]) => holder.disk.data!.origin!),
+    ...inUse.map(([, dataCopy]) => dataCopy.disk.data!.origin!),
     ...own.flatMap((lineage) => world.originsOf(lineage)),
   ];
   const origin = world.newOrigin("recovered", [...replaced, ...replaced.flatMap(({ replaces }) => replaces)]);

@@ -5,33 +5,30 @@ import { appliedOf, includes, lastOf, type Origin } from "./data";
 import type { Node, Place } from "./node";
 import { check } from "./violation";
 
-/** No empty cluster begins beside a known one. */
-export function checkFounding(founder: Place, { agreement }: MemberRecord, met: readonly Place[]): void {
+/** Checks that no empty cluster is bootstrapped beside a known one. */
+export function checkFounding(founder: Place, { agreement }: MemberRecord, seenMachines: readonly Place[]): void {
   const { world, flags, name } = founder;
   const isFollowing = world.machines.some(({ disk }) => disk.record.agreement === agreement);
   if (agreement === undefined || isFollowing) return;
   // A clone has the name of an initial member that says it is empty.
-  const isOnlyHolder = (one: Place): boolean =>
-    one.disk.data !== undefined && !world.machines.some((other) => other !== one && other.name === one.name);
-  const known =
+  const hasOnlyCopy = (candidate: Place): boolean =>
+    candidate.disk.data !== undefined && !world.machines.some((other) => other !== candidate && other.name === candidate.name);
+  const existingMember =
     [
       ...world.network.callersOf(founder),
       ...flags.givenPeers.flatMap((url) => world.network.reach(founder, url) ?? []),
     ].find(({ node, flags: { cluster } }) => node !== undefined && cluster === flags.cluster) ??
-    met.find(isOnlyHolder);
-  check(known === undefined, () => `${name} begins an empty cluster beside ${known!.name}`);
+    seenMachines.find(hasOnlyCopy);
+  check(existingMember === undefined, () => `${name} begins an empty cluster beside ${existingMember!.name}`);
 }
 
-/**
- * A member that has lost its data doesn't come back under its id, if any member that it hears knows that it has run. If none does, its
- * start looks like a first one, as in etcd.
- */
+/** Checks that a member that has lost its data doesn't come back under its id, if any member that it reaches knows that it has run. If none does, its start looks like a first one, as in etcd. */
 export function checkFirstStart(machine: Place, memberId: MemberId, lineage: Lineage): void {
   const { directoryId } = machine.disk.record;
-  const knowing = machine
+  const peersThatKnowIt = machine
     .linkedNodes()
     .filter((node) => isSameCluster(node.lineage, lineage) && node.data.origin?.voters.has(memberId));
-  for (const { membership, machine: other } of knowing.filter(({ data }) => data.origin!.isSound)) {
+  for (const { membership, machine: other } of peersThatKnowIt.filter(({ data }) => data.origin!.isSound)) {
     const hasPublished = membership.members.some(
       ({ id, clientUrls }) => id === memberId && clientUrls.length > 0,
     );
@@ -41,46 +38,46 @@ export function checkFirstStart(machine: Place, memberId: MemberId, lineage: Lin
       () => `${machine.name} votes again without its data, although ${other.name} knows better`,
     );
   }
-  for (const { data } of knowing) data.origin!.isSound = false;
+  for (const { data } of peersThatKnowIt) data.origin!.isSound = false;
 }
 
 /**
- * No acknowledged write vanishes in silence, and data give way only to the cluster that the operator has made of them.
+ * Checks that a quarantine loses no acknowledged write silently, and that data yield only to the cluster that the operator has recovered from them.
  *
  * @param admitting The leader that would admit the member again.
- * @param givesWay That leader is of another cluster.
+ * @param isYielding True if that leader is of another cluster.
  */
-export function checkQuarantine({ disk, name, world }: Place, admitting: Node, givesWay: boolean): void {
+export function checkQuarantine({ disk, name, world }: Place, admitting: Node, isYielding: boolean): void {
   const { data, corruption, record } = disk;
   if (data?.origin === undefined || corruption !== undefined) return;
   const { origin } = data;
-  const kept = record.retirement.state === "none" ? undefined : record.retirement.extraWrites;
-  if (!givesWay) {
+  const extraWrites = record.retirement.state === "none" ? undefined : record.retirement.extraWrites;
+  if (!isYielding) {
     const isKept = includes(lastOf(admitting.data).writes, appliedOf(data).writes);
     // The terms of compacted entries are gone, so the leader can't tell which of two entries at such an index it has.
     const isUnknowable = !origin.isSound && data.commit < (admitting.data.compacted ?? 0);
     check(
-      isKept || isUnknowable || kept !== undefined,
+      isKept || isUnknowable || extraWrites !== undefined,
       () => `${name} sets aside writes that its leader lacks, and doesn't say so`,
     );
     return;
   }
-  // A recovery commits entries of which no client has heard. They are lost again if it is cancelled.
-  const begunWith = world.recoveries.find((one) => one.origin === origin)?.writes ?? 0n;
-  const unheard = origin.replaces.reduce((writes, former) => writes & ~former.acknowledged, begunWith);
+  // A recovery commits entries that no client has seen acknowledged. They are lost again if it is cancelled.
+  const initialWrites = world.recoveries.find((recovery) => recovery.origin === origin)?.writes ?? 0n;
+  const unacknowledged = origin.replaces.reduce((writes, former) => writes & ~former.acknowledged, initialWrites);
   const own =
-    lastOf(data).writes & origin.acknowledged & ~(record.cancellation.state === "cancelled" ? unheard : 0n);
-  const held = [
+    lastOf(data).writes & origin.acknowledged & ~(record.cancellation.state === "cancelled" ? unacknowledged : 0n);
+  const survivingStates = [
     lastOf(admitting.data),
-    ...world.recoveries.filter((one) => one.origin.replaces.includes(origin)),
+    ...world.recoveries.filter((recovery) => recovery.origin.replaces.includes(origin)),
   ];
   check(
-    origin.inPlace !== undefined || held.length > 1,
+    origin.inPlace !== undefined || survivingStates.length > 1,
     () => `${name} gives way, but nobody has recovered ${origin.name}`,
   );
   const isSound = origin.isSound && admitting.data.origin!.isSound;
   check(
-    kept !== undefined || !isSound || held.some(({ writes }) => includes(writes, own)),
+    extraWrites !== undefined || !isSound || survivingStates.some(({ writes }) => includes(writes, own)),
     () => `${name} sets aside writes that the recovered cluster lacks, and doesn't say so`,
   );
 }
@@ -93,24 +90,24 @@ export function checkGivingWay(
   { disk: { data, corruption }, name, world }: Place,
   record: MemberRecord,
 ): void {
-  const order = storedOrderOf(record);
+  const intent = storedOrderOf(record);
   const origin = data?.origin;
   if (origin?.isSound !== true || corruption !== undefined) return;
-  const until = Math.max(-1, ...world.confirmed.flatMap((one) => (one.origin === origin ? one.until : [])));
-  const begunWith = (one: Origin | undefined): bigint =>
-    world.recoveries.find((recovery) => recovery.origin === one)?.writes ?? 0n;
-  const elsewhere = begunWith(origin) | begunWith(order && world.originsOf(order.lineage)[0]);
-  const late = data!.log.find(({ writes, wroteAt = 0 }, at) => {
-    const write = writes & ~(data!.log[at - 1]?.writes ?? writes) & origin.acknowledged & ~elsewhere;
+  const until = Math.max(-1, ...world.confirmed.flatMap((loss) => (loss.origin === origin ? loss.until : [])));
+  const initialWrites = (cluster: Origin | undefined): bigint =>
+    world.recoveries.find((recovery) => recovery.origin === cluster)?.writes ?? 0n;
+  const elsewhere = initialWrites(origin) | initialWrites(intent && world.originsOf(intent.lineage)[0]);
+  const unconfirmedWrite = data!.log.find(({ writes, wroteAt = 0 }, index) => {
+    const write = writes & ~(data!.log[index - 1]?.writes ?? writes) & origin.acknowledged & ~elsewhere;
     return write !== 0n && wroteAt > until;
   });
   check(
-    late === undefined,
-    () => `${name} gives way with a write of ${late!.wroteAt} ms, whose loss nobody has confirmed`,
+    unconfirmedWrite === undefined,
+    () => `${name} gives way with a write of ${unconfirmedWrite!.wroteAt} ms, whose loss nobody has confirmed`,
   );
 }
 
-/** If the members of a cluster know of another one with a leader, none of them is ready. A load balancer would send everybody to it. */
+/** Checks that all members of a cluster agree on their readiness. If they know of another cluster with a leader, a single ready member would get all traffic from a load balancer. */
 export function checkReadiness(nodes: readonly Node[]): void {
   const isReady = ({ machine: { otherCluster } }: Node): boolean =>
     otherCluster?.mayBeIdle ?? otherCluster === undefined;
@@ -123,17 +120,17 @@ export function checkReadiness(nodes: readonly Node[]): void {
   }
 }
 
-/** Once the members have come to rest, no cluster serves on beside a successor that has told it of its own writes. */
+/** Checks that, once the members have settled, no cluster keeps serving beside a successor that has reported writes of its own to it. */
 export function checkOneSideServes(nodes: readonly Node[]): void {
   for (const { machine, data, leads } of nodes) {
     const own = machine.lastReview.tells?.report;
     if (!leads || own?.state !== "outlived") continue;
-    const told = [
+    const receivedReports = [
       ...machine.linkedNodes().flatMap(({ notice }) => notice.sideReport ?? []),
       ...machine.sideReports(),
     ];
     check(
-      !told.some(
+      !receivedReports.some(
         ({ state, from, about }) => state === "used" && from === own.about && about === data.clusterId,
       ),
       () => `${machine.name} serves on, although it hears that its successor is in use`,
@@ -143,7 +140,7 @@ export function checkOneSideServes(nodes: readonly Node[]): void {
 
 const REPORT_MS = 20_000;
 
-/** Two clusters that meet are reported on both sides. */
+/** Checks that two clusters that see each other are reported on both sides. */
 export class MeetingCheck {
   /** Since when a member has met another cluster without a report. */
   #since = new Map<Node, number>();
@@ -151,27 +148,27 @@ export class MeetingCheck {
   check(nodes: readonly Node[], { now, network }: Place["world"]): void {
     if (nodes.filter(({ leads }) => leads).length < 2) return this.#since.clear();
     const led = nodes.filter(({ leader, data }) => leader !== undefined && data.origin !== undefined);
-    const meet = (one: Node, other: Node): boolean =>
-      one.data.origin !== other.data.origin &&
-      one.machine.flags.cluster === other.machine.flags.cluster &&
-      network.callersOf(one.machine).includes(other.machine);
-    const silent = led.filter(
-      (one) => !one.machine.otherCluster && led.some((other) => meet(one, other) || meet(other, one)),
+    const meet = (node: Node, other: Node): boolean =>
+      node.data.origin !== other.data.origin &&
+      node.machine.flags.cluster === other.machine.flags.cluster &&
+      network.callersOf(node.machine).includes(other.machine);
+    const unreporting = led.filter(
+      (candidate) => !candidate.machine.otherCluster && led.some((other) => meet(candidate, other) || meet(other, candidate)),
     );
-    this.#since = new Map(silent.map((node) => [node, this.#since.get(node) ?? now]));
+    this.#since = new Map(unreporting.map((node) => [node, this.#since.get(node) ?? now]));
     for (const [{ machine }, since] of this.#since)
       check(now - since < REPORT_MS, () => `${machine.name} meets another cluster, and doesn't report it`);
   }
 }
 
-const GIVE_WAY_MS = 6000;
+const YIELD_MS_MAX = 6000;
 
-/** A member stops serving soon after it can hear that its cluster is replaced, unless it has outlived that successor. */
+/** Checks that a member stops serving soon after it can learn that its cluster is replaced, unless it has outlived that successor. */
 export class GivingWayCheck {
   #since = new Map<Node, number>();
 
   check(nodes: readonly Node[], { now, network, isSeparateNode }: Place["world"]): void {
-    const hears = ({ lineage, machine, membership, isFenced }: Node): boolean =>
+    const seesSuccessor = ({ lineage, machine, membership, isFenced }: Node): boolean =>
       // A copy keeps away from its original, and a restored cluster is meant to stay.
       !isFenced &&
       !mayBeClone(machine.disk.record.addresses) &&
@@ -186,9 +183,9 @@ export class GivingWayCheck {
           supersedes({ ...other.lineage, outlived: undefined }, lineage)
         );
       });
-    this.#since = new Map(nodes.filter(hears).map((node) => [node, this.#since.get(node) ?? now]));
+    this.#since = new Map(nodes.filter(seesSuccessor).map((node) => [node, this.#since.get(node) ?? now]));
     for (const [{ machine }, since] of this.#since)
-      check(now - since < GIVE_WAY_MS, () => `${machine.name} runs on after it has heard of a recovery`);
+      check(now - since < YIELD_MS_MAX, () => `${machine.name} runs on after it has heard of a recovery`);
   }
 }
 

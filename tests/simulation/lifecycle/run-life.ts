@@ -25,14 +25,16 @@ export async function runLife(
   const sites = new SiteOperator(world, () => accidents.tick());
   if (hasSites) await sites.addStandbys();
   const witness = new WitnessOperator(world, () => accidents.tick());
-  // Most clusters get their object before the first accident.
+  // Most clusters get their witness key before the first accident.
   for (let ticks = hasWitness && randomChance(world.prng, 0.8) ? 14 : 0; ticks > 0; ticks -= 1)
     await accidents.tick();
   const hasOperator = hasSites || hasWitness;
-  const nextOperator = (): SiteOperator | WitnessOperator =>
-    hasSites && hasWitness ? randomPick(world.prng, [sites, witness]) : hasSites ? sites : witness;
+  const nextOperator = (): SiteOperator | WitnessOperator => {
+    if (hasSites && hasWitness) return randomPick(world.prng, [sites, witness]);
+    return hasSites ? sites : witness;
+  };
   const operatorChance = hasOperator ? randomPick(world.prng, hasSites ? [0.4, 0.7, 1] : [0.2, 0.5, 0.8]) : 0;
-  for (let left = randomInteger(world.prng, 3, 24); left > 0; left -= 1) {
+  for (let accidentsLeft = randomInteger(world.prng, 3, 24); accidentsLeft > 0; accidentsLeft -= 1) {
     // Some accidents wait for a healing, and strike in the middle of it.
     const awaitsLearner = randomChance(world.prng, 0.3);
     let ticks = awaitsLearner ? 8 : randomPick(world.prng, [0, 1, 1, 2, 5, 12]);

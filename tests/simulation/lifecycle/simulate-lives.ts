@@ -5,7 +5,7 @@ import { failsRun, SeedRange, withSeedFlags, type SeedFlags } from "../seed-rang
 import { FIRST_SEED_WITH_SLOW_RECOVERY, TOPOLOGIES, type Topology } from "./chronicle";
 import { runLife } from "./run-life";
 
-/** Of each kind of failure. */
+/** How many seeds are printed for each kind of failure. */
 const SHOWN_SEEDS = 5;
 
 function trace(line: string, details?: object): void {

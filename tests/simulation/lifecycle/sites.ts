@@ -12,7 +12,7 @@ import type { World } from "./world";
 
 const SITES = ["a", "b", "a", "b", "c"];
 
-/** What an operator does with sites, and what happens to them. It mixes with the other accidents. */
+/** The operator's commands for sites, and the faults of whole sites. They mix with the other accidents. */
 export class SiteOperator {
   constructor(
     private readonly world: World,
@@ -22,7 +22,7 @@ export class SiteOperator {
   async addStandbys(): Promise<void> {
     const { world } = this;
     const { prng } = world;
-    await this.#pass(10);
+    await this.#advance(10);
     for (const site of randomPick(prng, ["b", "bb", "bbb", "bbc"])) {
       const [leader] = world.leaders;
       if (leader === undefined) return;
@@ -37,11 +37,11 @@ export class SiteOperator {
       const member = { id, name: "", peerUrls: [machine.url], clientUrls: [] };
       if (joins || leader.command({ kind: "add", member, role: "learner", learnersMax: 8 })) machine.start();
       else world.lose(machine);
-      await this.#pass(3);
+      await this.#advance(3);
     }
     for (const machine of world.machines)
       machine.placement = { ...machine.placement, leaderPriority: randomPick(prng, [0, 1, 1, 2]) };
-    await this.#pass(8);
+    await this.#advance(8);
   }
 
   /** @param machines Those of the operator's own cluster, without copies for staging. */
@@ -49,38 +49,38 @@ export class SiteOperator {
     const { world } = this;
     const { prng } = world;
     const site = randomPick(prng, SITES);
-    const here = machines.filter(({ placement }) => placement.site === site);
-    const others = machines.filter((machine) => !here.includes(machine));
+    const siteMachines = machines.filter(({ placement }) => placement.site === site);
+    const others = machines.filter((machine) => !siteMachines.includes(machine));
     const action = randomPick(prng, ["switch", "switch", "cut", "kill", "return", "return", "failover"]);
-    if (here.length === 0) return;
+    if (siteMachines.length === 0) return;
     world.note(`SITES ${action} for ${site}`);
     if (action === "return") {
       world.network.repair();
       for (const machine of machines) machine.start();
-      return await this.#pass(randomPick(prng, [0, 20]));
+      return await this.#advance(randomPick(prng, [0, 20]));
     }
     if (action === "switch") return this.#switch(site, machines.find(({ node }) => node?.leads)?.node);
     if (action === "kill") for (const other of others) other.end();
-    if (action === "cut") world.network.separate(here, others);
-    await this.#pass(randomPick(prng, [1, 5]));
-    failOver(world, site, randomPick(prng, here).node, true);
+    if (action === "cut") world.network.separate(siteMachines, others);
+    await this.#advance(randomPick(prng, [1, 5]));
+    failOver(world, site, randomPick(prng, siteMachines).node, true);
     if (randomChance(prng, 0.7)) return;
     // The operator repeats the command, at whatever step the first one is. Its source may be lost meanwhile.
-    await this.#pass(randomInteger(prng, 0, 4));
+    await this.#advance(randomInteger(prng, 0, 4));
     const source = machines.find(
       ({ disk }) => storedOrderOf(disk.record)?.isSource ?? disk.record.lineage?.ancestors.length,
     );
     if (randomChance(prng, 0.5)) source?.end();
-    await this.#pass(randomInteger(prng, 0, 4));
-    failOver(world, site, randomPick(prng, here).node, true);
+    await this.#advance(randomInteger(prng, 0, 4));
+    failOver(world, site, randomPick(prng, siteMachines).node, true);
   }
 
   #switch(site: string, leader: Node | undefined): void {
-    const plan = leader && judgeSwitch(site, surveyAt(leader), 0);
+    const plan = leader && judgeSwitch(site, surveySites(leader), 0);
     if (plan !== undefined && "change" in plan) leader!.propose(plan.change);
   }
 
-  async #pass(seconds: number): Promise<void> {
+  async #advance(seconds: number): Promise<void> {
     for (let left = seconds; left > 0; left -= 1) await this.tick();
   }
 }
@@ -89,22 +89,22 @@ export class SiteOperator {
 export function failOver(
   world: World,
   site: string,
-  asked: Node | undefined,
+  queried: Node | undefined,
   mayBeKilled = false,
 ): Machine | undefined {
-  if (asked === undefined || asked.isFenced) return undefined;
-  const survey = surveyAt(asked);
+  if (queried === undefined || queried.isFenced) return undefined;
+  const survey = surveySites(queried);
   const plan = judgeFailover({ site, dryRun: false }, survey, world.now);
   if ("refusal" in plan) return void world.note(plan.refusal);
-  const answering = [asked, ...asked.peers()];
-  const { data, lineage } = answering.find(({ id }) => id === plan.sourceId)!;
+  const responsive = [queried, ...queried.peers()];
+  const { data, lineage } = responsive.find(({ id }) => id === plan.sourceId)!;
   check(
     plan.sites === undefined ||
       !data.origin!.isSound ||
-      answering.every(
+      responsive.every(
         ({ id, isStalled, data: other }) =>
           isStalled ||
-          !isVoter(asked.membership.configuration, id) ||
+          !isVoter(queried.membership.configuration, id) ||
           includes(lastOf(data).writes, lastOf(other).writes & data.origin!.acknowledged),
       ),
     () => "a failover drops acknowledged writes of a voter that answers",
@@ -116,18 +116,18 @@ export function failOver(
     clusterId: id,
     ancestors: [],
   }));
-  for (const { disk } of answering.map(({ machine }) => machine))
+  for (const { disk } of responsive.map(({ machine }) => machine))
     disk.record = {
       ...disk.record,
       proposedFailovers: [clusterId, ...(disk.record.proposedFailovers ?? [])].slice(0, 2),
     };
   const { revision } = appliedOf(data);
-  const order = orderFor({
+  const intent = orderFor({
     ...{ clusterId, source: lineage, fork: { ...endOf(data), revision }, others, at: world.now },
     ...{ sites: plan.sites, revision: plan.sites && revision + 1, isFailover: true },
   });
   world.confirmLoss([data.origin!, ...others.flatMap((other) => world.originsOf(other))]);
-  storeRecord(source.disk, markOrdered(source.disk.record, order));
+  storeRecord(source.disk, markOrdered(source.disk.record, intent));
   source.restart();
   if (!mayBeKilled || randomChance(world.prng, 0.7)) return source;
   source.host!.changesLeft = randomInteger(world.prng, 1, 6);
@@ -135,8 +135,8 @@ export function failOver(
   return source;
 }
 
-function surveyAt(asked: Node): SiteSurvey {
-  const reports = [asked, ...asked.peers()].map(
+function surveySites(queried: Node): SiteSurvey {
+  const reports = [queried, ...queried.peers()].map(
     ({ id, data, leader, isStalled, awaitsRecovery, machine }) => ({
       id,
       last: endOf(data),
@@ -148,5 +148,5 @@ function surveyAt(asked: Node): SiteSurvey {
       abandoned: machine.disk.record.proposedFailovers,
     }),
   );
-  return { membership: asked.membership, reports };
+  return { membership: queried.membership, reports };
 }

@@ -11,7 +11,7 @@ const PAUSES_MS: Readonly<Record<Pause, readonly number[]>> = {
   laterWitness: [1.5 * NOTE_MS],
 };
 
-/** The runs of `quorate recover` that wait for the operator's response, or for their next look. Some can't read the backups. */
+/** The runs of `quorate recover` that wait for the operator's response, or for their second check. Some can't read the backups. */
 export class SlowRecoveries {
   readonly #resumeAt = new Map<RecoverCommand, number>();
 
@@ -22,8 +22,8 @@ export class SlowRecoveries {
   }
 
   tick(): void {
-    for (const [command, at] of this.#resumeAt) {
-      if (at > this.world.now) continue;
+    for (const [command, resumeAt] of this.#resumeAt) {
+      if (resumeAt > this.world.now) continue;
       this.#resumeAt.delete(command);
       if (this.world.machines.includes(command.machine)) this.#run(command);
     }

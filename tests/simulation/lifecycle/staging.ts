@@ -4,7 +4,7 @@ import type { Machine } from "./machine";
 import type { World } from "./world";
 
 /** The link comes up once all copies have served together for this long, or at once if they may not start. */
-const APART_MS = 11_000;
+const ISOLATION_MS = 11_000;
 
 /**
  * A copy of a whole cluster at new addresses, which starts behind a link that is down. Its data count as those of another origin, so the
@@ -19,14 +19,15 @@ export class Staging {
     originals: readonly Machine[],
   ) {
     const source = originals[0]!.disk.data!.origin!;
-    const { acknowledged, isSound } = source;
-    const origin = Object.assign(world.newOrigin("copied"), { acknowledged, isSound });
+    const origin = world.newOrigin("copied");
+    origin.acknowledged = source.acknowledged;
+    origin.isSound = source.isSound;
     const givenPeers = originals.map(({ url }) => `${url}.staging`);
-    // Whoever calls a copy the member itself lets it give way to each recovery of its cluster.
+    // An operator who declares a copy to be the moved member accepts that it yields to each recovery of its cluster.
     if (world.callsCopiesMoved) world.confirmLoss([origin], Infinity);
-    this.machines = originals.map(({ flags, disk, url }, at) => {
+    this.machines = originals.map(({ flags, disk, url }, index) => {
       const movedFrom = world.callsCopiesMoved ? url : undefined;
-      const copy = world.addMachine({ ...flags, givenPeers, movedFrom, forceNewCluster: false }, givenPeers[at]);
+      const copy = world.addMachine({ ...flags, givenPeers, movedFrom, forceNewCluster: false }, givenPeers[index]);
       copy.disk = {
         ...copyOf(disk),
         data: { ...disk.data!, origin },
@@ -43,14 +44,14 @@ export class Staging {
   static of(world: World, { node }: Machine): Staging | undefined {
     const leader = node?.leader;
     if (world.isSeparateNode || leader === undefined) return undefined;
-    const originals = world.machines.filter((one) => one.node && leader.acknowledging().includes(one.node));
-    const isWhole = leader.membership.members.every(({ id, peerUrls }) =>
+    const originals = world.machines.filter((machine) => machine.node && leader.acknowledging().includes(machine.node));
+    const isComplete = leader.membership.members.every(({ id, peerUrls }) =>
       originals.some(
-        (one) =>
-          one.node?.id === id && one.url === peerUrls[0] && one.disk.data!.commit === leader.data.log.length,
+        (original) =>
+          original.node?.id === id && original.url === peerUrls[0] && original.disk.data!.commit === leader.data.log.length,
       ),
     );
-    return isWhole ? new Staging(world, originals) : undefined;
+    return isComplete ? new Staging(world, originals) : undefined;
   }
 
   tick(): void {
@@ -60,7 +61,7 @@ export class Staging {
       : undefined;
     const isAnyRunning = this.machines.some(({ node }) => node !== undefined);
     const neverServes = !this.world.callsCopiesMoved && !isAnyRunning;
-    if (neverServes || now - (this.#servingSince ?? now) >= APART_MS) network.join();
+    if (neverServes || now - (this.#servingSince ?? now) >= ISOLATION_MS) network.join();
   }
 
   /** A copy restarts, or heals. A healed member knows nothing of the move. */

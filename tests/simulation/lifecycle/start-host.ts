@@ -52,32 +52,32 @@ export interface HostMachine extends Place {
 /** Ends `runLifecycle` in the middle, as a kill does. */
 export class Killed extends Error {}
 
-/** A decision that needs more steps without a wait goes round in circles. */
+/** A start that takes more steps than this without a wait is in an endless loop. */
 const STEPS_MAX = 100;
 const ONLY_FOR_MEMBERS: readonly Question["about"][] = ["greetings", "callers", "members"];
 
 /** The disk and the network of one starting process, for the real executor. */
 export class StartHost implements LifecycleHost {
   network: Network | undefined;
-  /** A new broker has heard no calls yet. */
+  /** When the process connected its broker. A broker that was connected in this tick has no incoming connections yet. */
   connectedAt: number | undefined;
-  /** The initial member as which this process answers, once it has asked the others. */
+  /** The id of the initial member as which this process responds, once it has queried the others. */
   founderId: bigint | undefined;
   /** It listens for calls at its peer URL, although it has no broker yet. */
   isListening = false;
   /** The process is killed after this many more changes. */
   changesLeft = Infinity;
-  /** The machines whose members it has heard. */
+  /** The machines whose members this process has received notices from. */
   readonly met = new Set<Place>();
-  /** The peer URLs that its broker has been told to call since its start, while the member was cautious. */
+  /** The peer URLs that its broker has been told to dial since its start, while the member was cautious. */
   readonly called = new Set<string>();
-  /** Its last look at the backup target. */
+  /** The result of its last listing of the backup target. */
   backups: Answers["backups"] | undefined;
   initialBackup: Answers["initialBackup"] | undefined;
   /** Goes on after a wait. */
   resume: (() => void) | undefined;
   /** The last leader that was asked for admission. */
-  #asked: Node | undefined;
+  #admittingLeader: Node | undefined;
   #disk;
   #steps = 0;
 
@@ -97,14 +97,12 @@ export class StartHost implements LifecycleHost {
 
   folder(): Folder {
     const { disk, name: path } = this.machine;
-    check((this.#steps += 1) < STEPS_MAX, () => `${path} decides without end`);
-    const unfinished = disk.restoreOrder
-      ? "recovery-by-restore"
-      : (storedOrderOf(disk.record) ?? disk.inPlaceOrder)
-        ? "recovery-in-place"
-        : disk === this.#disk
-          ? undefined
-          : "settling";
+    this.#steps += 1;
+    check(this.#steps < STEPS_MAX, () => `${path} decides without end`);
+    let unfinished: UnfinishedWork | undefined;
+    if (disk.restoreOrder) unfinished = "recovery-by-restore";
+    else if (storedOrderOf(disk.record) ?? disk.inPlaceOrder) unfinished = "recovery-in-place";
+    else if (disk !== this.#disk) unfinished = "settling";
     const { record, corruption, hasQuarantined, data } = disk;
     const etcd = disk.etcd?.member;
     return {
@@ -133,14 +131,14 @@ export class StartHost implements LifecycleHost {
     if (work === "recovery-in-place") return this.#finishInPlaceRecovery();
     if (work === "recovery-by-restore") this.machine.disk = this.machine.disk.restoreOrder!;
     this.#disconnect();
-    return this.#changed(`finishes ${work}`);
+    return this.#afterChange(`finishes ${work}`);
   }
 
   connect(network: Network): Promise<void> {
     this.#disconnect();
     this.network = network;
     this.connectedAt = this.machine.world.now;
-    return this.#changed(`connects to ${network.brokerCluster}`);
+    return this.#afterChange(`connects to ${network.brokerCluster}`);
   }
 
   /** @param formerId See `storeRecord`. */
@@ -153,7 +151,7 @@ export class StartHost implements LifecycleHost {
     if (isRetiring || isFollowing) checkGivingWay(this.machine, record);
     if (record.agreement !== disk.record.agreement) checkFounding(this.machine, record, [...this.met]);
     storeRecord(disk, record, formerId);
-    await this.#changed("writes", record);
+    await this.#afterChange("writes", record);
   }
 
   async quarantine(part: QuarantinedPart): Promise<undefined> {
@@ -161,7 +159,7 @@ export class StartHost implements LifecycleHost {
     const { identity, addresses, etcdRestore, cancellation } = machine.disk.record;
     if (part === "state") machine.disk.corruption = undefined;
     else {
-      checkQuarantine(machine, this.#asked!, part === "member");
+      checkQuarantine(machine, this.#admittingLeader!, part === "member");
       // `member.json` and `recovered.json` lie beside the data. A raft-node has neither.
       const { isSeparateNode } = machine.world;
       const record = isSeparateNode
@@ -174,17 +172,15 @@ export class StartHost implements LifecycleHost {
             identity: part === "data" ? identity : undefined,
           };
       const quarantined = quarantining(machine.disk);
-      Object.assign(machine.disk, {
-        record,
-        quarantined,
-        data: undefined,
-        corruption: undefined,
-        inPlaceOrder: undefined,
-      });
+      machine.disk.record = record;
+      machine.disk.quarantined = quarantined;
+      machine.disk.data = undefined;
+      machine.disk.corruption = undefined;
+      machine.disk.inPlaceOrder = undefined;
       machine.disk.hasQuarantined = isSeparateNode || part === "data";
     }
     if (part === "member") this.#disconnect();
-    await this.#changed(`sets its ${part} aside`);
+    await this.#afterChange(`sets its ${part} aside`);
   }
 
   /** The choice of the source has specs of its own. Here it only needs a majority of the restored members. */
@@ -203,7 +199,7 @@ export class StartHost implements LifecycleHost {
       data: { ...data },
       record: { ...ACTIVE_RECORD, identity, lineage },
     });
-    await this.#changed("takes over");
+    await this.#afterChange("takes over");
     return { kind: "done" };
   }
 
@@ -224,18 +220,18 @@ export class StartHost implements LifecycleHost {
   async #finishInPlaceRecovery(): Promise<void> {
     const { disk } = this.machine;
     const stored = storedOrderOf(disk.record);
-    const order = stored ?? disk.inPlaceOrder!;
+    const intent = stored ?? disk.inPlaceOrder!;
     this.#disconnect();
-    const obstacle = findObstacle(order, disk, disk.data === undefined ? "unreadable" : this.#logEnd());
+    const obstacle = findObstacle(intent, disk, disk.data === undefined ? "unreadable" : this.#logEnd());
     if (obstacle === undefined) {
       const formerId = disk.data!.clusterId;
-      continueData(this.machine, order);
-      await this.#changed("continues its log");
-      await this.write(afterRecovery(disk.record, order), formerId);
+      continueData(this.machine, intent);
+      await this.#afterChange("continues its log");
+      await this.write(afterRecovery(disk.record, intent), formerId);
     }
     if (stored === undefined) disk.inPlaceOrder = undefined;
     else storeRecord(disk, withoutOrder(disk.record));
-    await this.#changed(
+    await this.#afterChange(
       obstacle === undefined ? "ends its recovery" : `drops its order: ${OBSTACLE_TEXTS[obstacle]}`,
     );
   }
@@ -260,11 +256,11 @@ export class StartHost implements LifecycleHost {
     const lineage = { clusterId, mark: 1, ancestors: [] };
     checkFirstStart(this.machine, memberId, lineage);
     disk.record = NO_RECORD;
-    await this.#changed("makes room for the backup");
+    await this.#afterChange("makes room for the backup");
     const identity = { name, memberId, clusterId, cluster, peers, origin: "founder", hasRun: true } as const;
     disk.record = markActive({ ...record, identity, lineage });
     disk.data = { memberId, clusterId, ...world.foundingOf(lineage, flags), commit: 1, term: 1, starts: 0 };
-    await this.#changed("restores the initial backup");
+    await this.#afterChange("restores the initial backup");
   }
 
   #answer(question: Question): Partial<Answers> {
@@ -288,23 +284,23 @@ export class StartHost implements LifecycleHost {
         for (const node of machine.linkedNodes()) this.met.add(node.machine);
         return { notices: machine.linkedNodes().map(({ notice }) => notice) };
       case "members": {
-        const led = machine.linkedNodes().find(({ leader }) => leader?.leads);
-        return { members: led === undefined ? "unconfirmed" : listOf(led.leader!) };
+        const nodeWithLeader = machine.linkedNodes().find(({ leader }) => leader?.leads);
+        return { members: nodeWithLeader === undefined ? "unconfirmed" : toMemberList(nodeWithLeader.leader!) };
       }
       case "reports":
         return {
           reports: machine
             .linkedNodes()
-            .map((node) => ({ ...listOf(node), memberId: node.id, appliedIndex: node.data.commit })),
+            .map((node) => ({ ...toMemberList(node), memberId: node.id, appliedIndex: node.data.commit })),
         };
       case "past": {
-        const asked = machine
+        const queried = machine
           .linkedNodes()
           .filter(({ lineage }) => isSameCluster(lineage, question.clusterIdentity));
         return {
           past: pastOf(
             question.self,
-            asked.map(({ membership, machine: { disk } }) => ({
+            queried.map(({ membership, machine: { disk } }) => ({
               hasRun: whoHasRun(membership),
               founders: [...(disk.record.agreement?.directories.keys() ?? [])],
             })),
@@ -314,8 +310,8 @@ export class StartHost implements LifecycleHost {
       case "dryRun":
       case "admission": {
         const { about, leader, request } = question;
-        this.#asked = machine.linkedNodes().find(({ id, leads }) => id === leader.sender && leads);
-        const verdict = this.#asked?.judge(machine, request, about === "dryRun") ?? NO_ANSWER;
+        this.#admittingLeader = machine.linkedNodes().find(({ id, leads }) => id === leader.sender && leads);
+        const verdict = this.#admittingLeader?.judge(machine, request, about === "dryRun") ?? NO_ANSWER;
         return about === "dryRun" ? { dryRun: verdict } : { admission: { ...verdict, askedId: request.id } };
       }
       case "ownData":
@@ -345,9 +341,9 @@ export class StartHost implements LifecycleHost {
     const isInLog = fromIndex !== undefined && fromIndex > (data.compacted ?? 0);
     const { membership, wroteAt } = lastOf(data);
     const hasWritten = data.log.some(
-      ({ term, writes }, at) =>
-        writes !== (data.log[at - 1]?.writes ?? writes) &&
-        (!fork || compareLogEnds({ term, index: at + 1 }, fork) > 0),
+      ({ term, writes }, index) =>
+        writes !== (data.log[index - 1]?.writes ?? writes) &&
+        (!fork || compareLogEnds({ term, index: index + 1 }, fork) > 0),
     );
     return {
       ...{ fork, lacksFork: fork && lacksEntry(data, fork), wroteAt: hasWritten ? wroteAt : undefined },
@@ -364,22 +360,24 @@ export class StartHost implements LifecycleHost {
   }
 
   #disconnect(): void {
-    this.network = this.founderId = undefined;
+    this.network = undefined;
+    this.founderId = undefined;
     this.isListening = false;
     this.#disk = this.machine.disk;
   }
 
-  #changed(text: string, details?: object): Promise<void> {
+  #afterChange(text: string, details?: object): Promise<void> {
     const { world, name } = this.machine;
     world.note(`${name} ${text}`, details);
     world.network.changed();
-    return (this.changesLeft -= 1) > 0 ? Promise.resolve() : Promise.reject(new Killed());
+    this.changesLeft -= 1;
+    return this.changesLeft > 0 ? Promise.resolve() : Promise.reject(new Killed());
   }
 }
 
 const NO_ANSWER = { kind: "wait", why: "the leader doesn't answer" } as const;
 
-function listOf({ data, membership: { members, configuration } }: Node): MemberList {
+function toMemberList({ data, membership: { members, configuration } }: Node): MemberList {
   return {
     clusterId: data.clusterId,
     members: members.map((member) => ({ ...member, role: roleIn(configuration, member.id) })),

@@ -33,10 +33,10 @@ export function surveyFrom(machine: Machine, local: readonly Holder[]): SurveyWi
   const node = local[0] === machine ? machine.node : undefined;
   const listed = node?.membership ?? lastOf(own).membership;
   // A member that runs asks the others through its broker, and the list of the most up-to-date copy counts.
-  const heard =
-    node?.peers().filter(({ id, data }) => data.commit > 0 && listed.members.some((one) => one.id === id)) ??
+  const responsivePeers =
+    node?.peers().filter(({ id, data }) => data.commit > 0 && listed.members.some((member) => member.id === id)) ??
     [];
-  const [fullest] = [...(node ? [node] : []), ...heard].sort((a, b) =>
+  const [fullest] = [...(node ? [node] : []), ...responsivePeers].sort((a, b) =>
     compareLogEnds(endOf(b.data), endOf(a.data)),
   );
   const { members: all, configuration } = fullest?.membership ?? listed;
@@ -46,9 +46,9 @@ export function surveyFrom(machine: Machine, local: readonly Holder[]): SurveyWi
     .flatMap(({ peerUrls }) => machine.world.network.reach(machine, peerUrls[0]!) ?? [])
     .filter((other) => other !== machine && other.node?.data.origin === own.origin);
   const holders = new Map(
-    [...local, ...new Set(others)].map((one) => [
-      copyIn(one, local.includes(one) ? machine.name : undefined),
-      one,
+    [...local, ...new Set(others)].map((dataCopy) => [
+      describeForSurvey(dataCopy, local.includes(dataCopy) ? machine.name : undefined),
+      dataCopy,
     ]),
   );
   const nodes = [...(node ? [node] : []), ...others.map((other) => other.node!)];
@@ -64,10 +64,10 @@ export function surveyFrom(machine: Machine, local: readonly Holder[]): SurveyWi
   };
 }
 
-function copyIn(holder: Holder, folder: string | undefined): FoundData {
-  const stored = holder.disk.data!.compacted === undefined ? "whole" : "compacted";
-  const seen = foundIn(holder, holder instanceof Machine && holder.node ? "running" : stored);
+function describeForSurvey(dataCopy: Holder, folder: string | undefined): FoundData {
+  const stored = dataCopy.disk.data!.compacted === undefined ? "whole" : "compacted";
+  const description = foundIn(dataCopy, dataCopy instanceof Machine && dataCopy.node ? "running" : stored);
   // The model has no short logs. A corrupt state, too, keeps a log from going on in place.
-  const found = { ...seen, isLogShort: holder.disk.corruption !== undefined };
-  return folder !== undefined && holder.kind !== "backup" ? { ...found, folder } : found;
+  const copy = { ...description, isLogShort: dataCopy.disk.corruption !== undefined };
+  return folder !== undefined && dataCopy.kind !== "backup" ? { ...copy, folder } : copy;
 }

@@ -10,7 +10,7 @@ import type { World } from "./world";
 const ACTIONS = ["kill", "cut", "cut", "return", "return", "fail", "empty", "move", "remove"] as const;
 const TAKE_OVER_SECONDS = 5;
 
-/** What an operator does with a witness, and what happens to its store and to the halves. It mixes with the other accidents. */
+/** The operator's commands for a witness, and the faults of its store and of the halves. They mix with the other accidents. */
 export class WitnessOperator {
   constructor(
     private readonly world: World,
@@ -22,7 +22,7 @@ export class WitnessOperator {
     const { world } = this;
     const { prng, objects, network } = world;
     const action = randomPick(prng, ACTIONS);
-    const half = this.#halfOf(machines);
+    const half = this.#pickHalf(machines);
     world.note(`WITNESS ${action}, with the half ${half.map(({ name }) => name).join()}`);
     switch (action) {
       case "kill":
@@ -42,15 +42,15 @@ export class WitnessOperator {
         network.repair();
         objects.faults.clear();
         for (const machine of machines) machine.start();
-        return await this.#strikeInChange(machines);
+        return await this.#injectDuringChange(machines);
       case "move":
       case "remove":
-        this.#order(machines, action === "move" ? randomPick(prng, STORES) : "");
-        return await this.#strikeInChange(machines);
+        this.#setWitnessAddress(machines, action === "move" ? randomPick(prng, STORES) : "");
+        return await this.#injectDuringChange(machines);
     }
   }
 
-  /** Checks that a cluster in full health has its reserve: doctor says so, and the loss of a half shows it. */
+  /** Checks that a fully healthy cluster has its fault tolerance: doctor says so, and it survives the loss of half of its voters. */
   async checkReserve(): Promise<void> {
     const { world } = this;
     const [leader] = world.leaders;
@@ -61,7 +61,7 @@ export class WitnessOperator {
     const { incoming } = leader.membership.configuration;
     if (leader.witness!.address === "" || incoming.length % 2 === 1) return;
     const voters = world.machines.filter(({ node }) => node !== undefined && incoming.includes(node.id));
-    for (const machine of this.#halfOf(voters)) world.lose(machine);
+    for (const machine of this.#pickHalf(voters)) world.lose(machine);
     for (let left = TAKE_OVER_SECONDS; left > 0; left -= 1) await world.tick();
     check(
       world.leaders.some(({ data }) => data.origin === leader.data.origin && data.commit === data.log.length),
@@ -69,7 +69,7 @@ export class WitnessOperator {
     );
   }
 
-  #order(machines: readonly Machine[], address: string): void {
+  #setWitnessAddress(machines: readonly Machine[], address: string): void {
     const leader = machines.find(({ node }) => node?.leads)?.node;
     if (leader === undefined) return;
     const up = leader.acknowledging();
@@ -80,8 +80,8 @@ export class WitnessOperator {
     if (change !== undefined) leader.propose(change);
   }
 
-  /** A change of the object takes three seconds here, so few accidents would meet one by chance. */
-  async #strikeInChange(machines: readonly Machine[]): Promise<void> {
+  /** Sometimes injects a fault during a change of the witness key. Such a change takes three seconds here, so few accidents would hit one by chance. */
+  async #injectDuringChange(machines: readonly Machine[]): Promise<void> {
     const { prng } = this.world;
     if (randomChance(prng, 0.5)) return;
     const isChanging = (): boolean =>
@@ -91,8 +91,8 @@ export class WitnessOperator {
     await this.act(machines);
   }
 
-  #halfOf(machines: readonly Machine[]): Machine[] {
+  #pickHalf(machines: readonly Machine[]): Machine[] {
     const first = randomInteger(this.world.prng, 0, machines.length - 1);
-    return machines.filter((_, at) => (first + at) % machines.length < machines.length >> 1);
+    return machines.filter((_, index) => (first + index) % machines.length < machines.length >> 1);
   }
 }

@@ -13,7 +13,7 @@ const TICK_MS = 1000;
 
 /** The machines of one seed, in steps of one second. */
 export class World extends Chronicle {
-  /** Those that are lost for good are no longer here. */
+  /** The machines that still exist. One that is lost for good is removed. */
   machines: Machine[] = [];
   readonly lostNames: string[] = [];
   readonly network: Network<Machine> = new Network(() => this.machines);
@@ -21,17 +21,17 @@ export class World extends Chronicle {
   readonly autoHeal: boolean;
   readonly hasInitialBackup: boolean;
   readonly gateways: Gateways;
-  readonly #meetings = new MeetingCheck();
-  readonly #reach = new ReachCheck();
-  readonly #givingWay = new GivingWayCheck();
-  #addresses = 0;
+  readonly #rivalReportCheck = new MeetingCheck();
+  readonly #reachabilityCheck = new ReachCheck();
+  readonly #yieldCheck = new GivingWayCheck();
+  #machineCount = 0;
 
-  constructor(...given: ConstructorParameters<typeof Chronicle>) {
-    super(...given);
+  constructor(...args: ConstructorParameters<typeof Chronicle>) {
+    super(...args);
     this.autoHeal = randomChance(this.prng, 0.7);
-    this.hasInitialBackup = !this.givesIds && given[0] % 5 === 0;
+    this.hasInitialBackup = !this.givesIds && args[0] % 5 === 0;
     const count = randomPick(this.prng, this.hasWitness ? [1, 2, 2, 2, 2, 3, 4, 4] : [1, 1, 3, 3, 3, 5]);
-    this.founders = Array.from({ length: count }, (_, at) => ({ id: BigInt(at + 1), name: `m${at + 1}` }));
+    this.founders = Array.from({ length: count }, (_, index) => ({ id: BigInt(index + 1), name: `m${index + 1}` }));
     const givenPeers = this.founders.map(({ name }) => this.urlOf(name));
     for (const { id } of this.founders)
       this.addMachine(this.givesIds ? nodeFlags(id) : { givenPeers }).start();
@@ -48,7 +48,7 @@ export class World extends Chronicle {
 
   /** Adds a machine with a new name. Its name is also its peer URL, unless it takes over an address. */
   addMachine(flags: Partial<Flags>, address?: string): Machine {
-    const name = `m${(this.#addresses += 1)}`;
+    const name = `m${(this.#machineCount += 1)}`;
     const url = address ?? this.urlOf(name);
     const { founders, autoHeal, hasInitialBackup } = this;
     const machine = new Machine(this, url, {
@@ -81,7 +81,7 @@ export class World extends Chronicle {
   async tick(): Promise<void> {
     this.now += TICK_MS;
     const first = randomInteger(this.prng, 0, 100);
-    const machines = this.machines.map((_, at, all) => all[(first + at) % all.length]!);
+    const machines = this.machines.map((_, index, all) => all[(first + index) % all.length]!);
     for (const machine of machines) if (machine.host && !machine.node) await machine.advance();
     this.network.probe(this.now);
     this.objects.tick();
@@ -92,9 +92,9 @@ export class World extends Chronicle {
     for (const machine of machines) if (machine.node && !machine.node.leader) machine.node.campaign();
     for (const machine of machines) if (machine.node) machine.watch();
     const { nodes } = this;
-    this.#meetings.check(nodes, this);
-    this.#reach.check(nodes, this);
-    this.#givingWay.check(nodes, this);
+    this.#rivalReportCheck.check(nodes, this);
+    this.#reachabilityCheck.check(nodes, this);
+    this.#yieldCheck.check(nodes, this);
     this.gateways.tick();
   }
 }
