@@ -315,8 +315,9 @@ function freeAddress(
     world.leaders.length !== 1 || !leader!.acknowledging().some(isDisplaced),
     () => `${machine.name} is sent away from an address that nobody else has`,
   );
+  const movedFrom = machine.url;
   machine.url += "-b";
-  return startWith(machine, { peerUrls: [machine.url] });
+  return startWith(machine, { peerUrls: [machine.url], movedFrom });
 }
 
 function joinAt(machine: Machine, member: Node | undefined, isAlone = true): OperatorAction | undefined {

@@ -176,7 +176,7 @@ describe("a member that comes back without data", () => {
     expect(at(WELL)).toEqual({
       kind: "refused",
       cause: { kind: "url-taken", holder: memberOf(2), isSilent: false },
-      why: "m2 (2) has the same peer URL. Give each member its own",
+      why: "m2 (2) has the same peer URL. Give each member its own, and --moved-from if it has data",
     });
   });
 
