@@ -4,41 +4,41 @@ import { ROOT, type AccessError, type AccessErrorCode, type Caller, type KeyPerm
 
 type KeyRange = Pick<KeyPermission, "key" | "rangeEnd">;
 
-/** Answers what callers may do, from one state of users and roles. */
+/** Checks a caller's permissions (RBAC) against one immutable state of users and roles. */
 export class AccessControl {
-  /** The keys of each user who has asked so far. */
-  readonly #keys = new Map<string, { readonly readable: KeyRanges; readonly writable: KeyRanges }>();
+  /** The readable and writable key ranges of each user, computed at the user's first request. */
+  readonly #rangesByUser = new Map<string, { readonly readable: KeyRanges; readonly writable: KeyRanges }>();
 
   constructor(readonly state: AuthState) {}
 
-  /** Returns why the caller isn't a user; `undefined` if it is one, or if authentication is off. */
+  /** Checks that the caller is a valid user. Returns the error, or `undefined` if it is one or authentication is off. */
   refusalOfUser(caller: Caller | undefined): AccessError | undefined {
-    return this.#refusal(caller, "user-not-found", () => true);
+    return this.#check(caller, "user-not-found", () => true);
   }
 
-  /** Returns why the caller may not do what only the role root may. */
+  /** Checks that the caller has the role root. Returns the error, or `undefined` if access is allowed. */
   refusalOfRoot(caller: Caller | undefined): AccessError | undefined {
-    return this.#refusal(caller, "user-not-found", (user) => this.#isRoot(user));
+    return this.#check(caller, "user-not-found", (user) => this.#isRoot(user));
   }
 
-  /** Returns why the caller may not read every key of the range. */
+  /** Checks that the caller may read every key of the range. Returns the error, or `undefined` if access is allowed. */
   refusalOfRead(caller: Caller | undefined, range: KeyRange): AccessError | undefined {
-    return this.#refusalOfKeys(caller, (user) => this.#keysOf(user).readable.covers(range));
+    return this.#checkKeyAccess(caller, (user) => this.#permittedRanges(user).readable.covers(range));
   }
 
-  /** Returns why the caller may not write every key of the range. */
+  /** Checks that the caller may write every key of the range. Returns the error, or `undefined` if access is allowed. */
   refusalOfWrite(caller: Caller | undefined, range: KeyRange): AccessError | undefined {
-    return this.#refusalOfKeys(caller, (user) => this.#keysOf(user).writable.covers(range));
+    return this.#checkKeyAccess(caller, (user) => this.#permittedRanges(user).writable.covers(range));
   }
 
-  #refusalOfKeys(caller: Caller | undefined, isAllowed: (user: string) => boolean): AccessError | undefined {
-    return this.#refusal(caller, "permission-denied", (user) => this.#isRoot(user) || isAllowed(user));
+  #checkKeyAccess(caller: Caller | undefined, isAllowed: (user: string) => boolean): AccessError | undefined {
+    return this.#check(caller, "permission-denied", (user) => this.#isRoot(user) || isAllowed(user));
   }
 
-  /** The checks have etcd's order. */
-  #refusal(
+  /** Checks the caller's login, and then its permission. The checks run in the same order as in etcd, so clients get the same error. */
+  #check(
     caller: Caller | undefined,
-    ifUnknown: AccessErrorCode,
+    unknownUserCode: AccessErrorCode,
     isAllowed: (user: string) => boolean,
   ): AccessError | undefined {
     const { isEnabled, revision, users } = this.state;
@@ -46,7 +46,7 @@ export class AccessControl {
     if (caller === undefined || caller.user === "") return { code: "user-name-empty" };
     if (caller.revision !== undefined && caller.revision < revision) return { code: "auth-revision-old" };
     const user = users.get(caller.user);
-    if (user === undefined) return { code: ifUnknown };
+    if (user === undefined) return { code: unknownUserCode };
     if (caller.since !== undefined && caller.since !== user.since) return { code: "invalid-auth-token" };
     return isAllowed(caller.user) ? undefined : { code: "permission-denied" };
   }
@@ -55,17 +55,17 @@ export class AccessControl {
     return this.state.users.get(user)!.roles.includes(ROOT);
   }
 
-  #keysOf(user: string): { readonly readable: KeyRanges; readonly writable: KeyRanges } {
-    let keys = this.#keys.get(user);
-    if (keys === undefined) {
+  #permittedRanges(user: string): { readonly readable: KeyRanges; readonly writable: KeyRanges } {
+    let ranges = this.#rangesByUser.get(user);
+    if (ranges === undefined) {
       const { users, roles } = this.state;
       const permissions = users.get(user)!.roles.flatMap((role) => roles.get(role)?.permissions ?? []);
-      keys = {
+      ranges = {
         readable: new KeyRanges(permissions.filter(({ access }) => access !== "write")),
         writable: new KeyRanges(permissions.filter(({ access }) => access !== "read")),
       };
-      this.#keys.set(user, keys);
+      this.#rangesByUser.set(user, ranges);
     }
-    return keys;
+    return ranges;
   }
 }

@@ -18,7 +18,7 @@ interface StoredAuth {
 /** The newest format that this build reads. */
 export const AUTH_FORMAT = 1;
 
-/** Equal states have equal bytes. */
+/** Encodes users and roles as JSON. The encoding is deterministic: equal states give equal bytes. */
 export function encodeAuth({ isEnabled, revision, tokenKey, users, roles }: AuthState): Uint8Array {
   const stored: StoredAuth = {
     format: AUTH_FORMAT,
@@ -44,7 +44,11 @@ export function encodeAuth({ isEnabled, revision, tokenKey, users, roles }: Auth
   return utf8(JSON.stringify(stored));
 }
 
-/** @throws {SyntaxError} The bytes are no JSON. */
+/**
+ * Decodes what `encodeAuth` wrote.
+ *
+ * @throws {SyntaxError} The bytes are not JSON.
+ */
 export function decodeAuth(bytes: Uint8Array): AuthState & { readonly format: number } {
   const { format, enabled, revision, tokenKey, users, roles } = JSON.parse(textOf(bytes)) as StoredAuth;
   return {
@@ -56,20 +60,20 @@ export function decodeAuth(bytes: Uint8Array): AuthState & { readonly format: nu
     roles: new Map(
       roles.map(({ name, permissions }): [string, Role] => [
         name,
-        { name, permissions: permissions.map(([access, key, end]) => permissionOf(access, key, end)) },
+        { name, permissions: permissions.map(([access, key, end]) => decodePermission(access, key, end)) },
       ]),
     ),
   };
 }
 
-function permissionOf(access: Access, key: string, rangeEnd: string | undefined): KeyPermission {
+function decodePermission(access: Access, key: string, rangeEnd: string | undefined): KeyPermission {
   return {
     access,
-    key: bytesOfHex(key),
-    rangeEnd: rangeEnd === undefined ? undefined : bytesOfHex(rangeEnd),
+    key: decodeHex(key),
+    rangeEnd: rangeEnd === undefined ? undefined : decodeHex(rangeEnd),
   };
 }
 
-function bytesOfHex(text: string): Uint8Array {
+function decodeHex(text: string): Uint8Array {
   return new Uint8Array(Buffer.from(text, "hex"));
 }

@@ -10,10 +10,10 @@ import {
   type User,
 } from "./types";
 
-/** Users, roles, and whether they count. Never changes: a command makes the next state. */
+/** The users, the roles, and whether authentication is enabled. A state is immutable: each command creates the next one. */
 export interface AuthState {
   readonly isEnabled: boolean;
-  /** Grows with each change of users and roles, when authentication is turned off, and when the key is replaced. */
+  /** The auth revision. It grows with each change of users and roles, when authentication is turned off, and when the token key is replaced. */
   readonly revision: number;
   /** The key, in hexadecimal, with which gateways sign tokens. Empty before the first `enable`, and from a restore to the first login. */
   readonly tokenKey: string;
@@ -34,7 +34,7 @@ export function authVersionOf({ revision, isEnabled }: AuthState): number {
   return 2 * revision + Number(isEnabled);
 }
 
-/** Makes a state of users and roles from elsewhere, in any order. */
+/** Builds an `AuthState` from imported users and roles, which may come in any order. */
 export function authOf(
   { isEnabled, revision, tokenKey }: Pick<AuthState, "isEnabled" | "revision" | "tokenKey">,
   users: readonly User[],
@@ -44,12 +44,12 @@ export function authOf(
     isEnabled,
     revision,
     tokenKey,
-    users: inOrder(
-      new Map(users.map((user) => [user.name, { ...user, roles: [...user.roles].sort(byCode) }])),
+    users: sortedByName(
+      new Map(users.map((user) => [user.name, { ...user, roles: [...user.roles].sort(compareNames) }])),
     ),
-    roles: inOrder(
+    roles: sortedByName(
       new Map(
-        roles.map((role) => [role.name, { ...role, permissions: [...role.permissions].sort(byRange) }]),
+        roles.map((role) => [role.name, { ...role, permissions: [...role.permissions].sort(compareRanges) }]),
       ),
     ),
   };
@@ -57,14 +57,15 @@ export function authOf(
 
 /** Returns the next state, which is `state` itself if nothing changes, or etcd's error. */
 export function changeAuth(state: AuthState, command: AuthCommand): AuthState | AuthError {
-  const changed = changeOf(state, command);
-  if (typeof changed === "string") return { code: changed };
-  return changed === undefined ? state : { ...state, ...changed };
+  const change = computeChange(state, command);
+  if (typeof change === "string") return { code: change };
+  return change === undefined ? state : { ...state, ...change };
 }
 
-type Change = Partial<AuthState> | AuthChangeErrorCode | undefined;
+/** The effect of a command: the changed fields, an error code, or `undefined` if nothing changes. */
+type AuthChange = Partial<AuthState> | AuthChangeErrorCode | undefined;
 
-function changeOf(state: AuthState, command: AuthCommand): Change {
+function computeChange(state: AuthState, command: AuthCommand): AuthChange {
   switch (command.action) {
     case "enable":
       return enable(state, command.tokenKey);
@@ -88,7 +89,7 @@ function changeOf(state: AuthState, command: AuthCommand): Change {
   }
 }
 
-function enable({ isEnabled, users }: AuthState, tokenKey: string): Change {
+function enable({ isEnabled, users }: AuthState, tokenKey: string): AuthChange {
   if (isEnabled) return undefined;
   const root = users.get(ROOT);
   if (root === undefined) return "root-user-missing";
@@ -98,10 +99,10 @@ function enable({ isEnabled, users }: AuthState, tokenKey: string): Change {
 function setTokenKey(
   state: AuthState,
   { tokenKey, replaces }: Extract<AuthCommand, { readonly action: "set-token-key" }>,
-): Change {
+): AuthChange {
   if (!state.isEnabled) return undefined;
   if (!replaces) return state.tokenKey === "" ? { tokenKey } : undefined;
-  // Members check `since` and the revision of each caller, so old tokens also end at gateways that still have the old key.
+  // Members check each caller's `since` and auth revision, so old tokens stop working even at gateways that still have the old key.
   const revision = state.revision + 1;
   const users = [...state.users].map(([name, user]) => [name, { ...user, since: revision }] as const);
   return { tokenKey, revision, users: new Map(users) };
@@ -110,7 +111,7 @@ function setTokenKey(
 function changeUser(
   state: AuthState,
   command: Extract<AuthCommand, { readonly action: `user-${string}` }>,
-): Change {
+): AuthChange {
   const { name } = command;
   if (command.action === "user-add") {
     if (name === "") return "user-name-empty";
@@ -119,9 +120,9 @@ function changeUser(
     return withUser(state, { name, passwordHash, noPassword, roles: [], since: state.revision + 1 });
   }
   // While authentication is on, somebody must be able to turn it off.
-  const isLastRoot = state.isEnabled && name === ROOT;
-  if (isLastRoot && command.action === "user-delete") return "invalid-auth-management";
-  if (isLastRoot && command.action === "user-revoke-role" && command.role === ROOT)
+  const isProtectedRoot = state.isEnabled && name === ROOT;
+  if (isProtectedRoot && command.action === "user-delete") return "invalid-auth-management";
+  if (isProtectedRoot && command.action === "user-revoke-role" && command.role === ROOT)
     return "invalid-auth-management";
   const user = state.users.get(name);
   if (user === undefined) return "user-not-found";
@@ -134,7 +135,7 @@ function changeUser(
       const { role } = command;
       if (role !== ROOT && !state.roles.has(role)) return "role-not-found";
       if (user.roles.includes(role)) return undefined;
-      return withUser(state, { ...user, roles: [...user.roles, role].sort(byCode) });
+      return withUser(state, { ...user, roles: [...user.roles, role].sort(compareNames) });
     }
     case "user-revoke-role":
       if (!user.roles.includes(command.role)) return "role-not-granted";
@@ -147,7 +148,7 @@ function changeUser(
 function changeRole(
   state: AuthState,
   command: Extract<AuthCommand, { readonly action: `role-${string}` }>,
-): Change {
+): AuthChange {
   const { name } = command;
   if (command.action === "role-add") {
     if (name === "") return "role-name-empty";
@@ -169,7 +170,7 @@ function changeRole(
     case "role-grant-permission": {
       const permission = command.permission!;
       const others = role.permissions.filter((other) => !isSameRange(other, permission));
-      return withRole(state, { name, permissions: [...others, permission].sort(byRange) });
+      return withRole(state, { name, permissions: [...others, permission].sort(compareRanges) });
     }
     case "role-revoke-permission": {
       const permissions = role.permissions.filter((other) => !isSameRange(other, command.range));
@@ -181,12 +182,12 @@ function changeRole(
   }
 }
 
-function withUser({ revision, users }: AuthState, user: User): Change {
-  return { revision: revision + 1, users: inOrder(new Map(users).set(user.name, user)) };
+function withUser({ revision, users }: AuthState, user: User): AuthChange {
+  return { revision: revision + 1, users: sortedByName(new Map(users).set(user.name, user)) };
 }
 
-function withRole({ revision, roles }: AuthState, role: Role): Change {
-  return { revision: revision + 1, roles: inOrder(new Map(roles).set(role.name, role)) };
+function withRole({ revision, roles }: AuthState, role: Role): AuthChange {
+  return { revision: revision + 1, roles: sortedByName(new Map(roles).set(role.name, role)) };
 }
 
 function withoutRole(user: User, role: string): User {
@@ -197,26 +198,27 @@ function without<Entry>(map: ReadonlyMap<string, Entry>, name: string): Readonly
   return new Map([...map].filter(([other]) => other !== name));
 }
 
-function inOrder<Entry>(map: ReadonlyMap<string, Entry>): ReadonlyMap<string, Entry> {
-  return new Map([...map].sort(([one], [other]) => byCode(one, other)));
+function sortedByName<Entry>(map: ReadonlyMap<string, Entry>): ReadonlyMap<string, Entry> {
+  return new Map([...map].sort(([a], [b]) => compareNames(a, b)));
 }
 
-/** Not `localeCompare`, whose result depends on the machine. */
-function byCode(one: string, other: string): number {
-  return one < other ? -1 : one > other ? 1 : 0;
+/** Compares names by UTF-16 code units. `localeCompare` is not used, because its result depends on the machine. */
+function compareNames(a: string, b: string): number {
+  if (a < b) return -1;
+  return a > b ? 1 : 0;
 }
 
 type Range = Pick<KeyPermission, "key" | "rangeEnd">;
 
-function isSameRange(one: Range, other: Range): boolean {
-  return byRange(one, other) === 0;
+function isSameRange(a: Range, b: Range): boolean {
+  return compareRanges(a, b) === 0;
 }
 
-function byRange(one: Range, other: Range): number {
-  return compareBytes(one.key, other.key) || compareBytes(endOf(one), endOf(other));
+function compareRanges(a: Range, b: Range): number {
+  return compareBytes(a.key, b.key) || compareBytes(rangeEndOrEmpty(a), rangeEndOrEmpty(b));
 }
 
-function endOf({ rangeEnd }: Range): Uint8Array {
+function rangeEndOrEmpty({ rangeEnd }: Range): Uint8Array {
   return rangeEnd ?? NO_END;
 }
 

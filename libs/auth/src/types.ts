@@ -7,7 +7,7 @@ export type Access = "read" | "write" | "read-write";
 export interface KeyPermission {
   readonly access: Access;
   readonly key: Uint8Array;
-  /** Excluded. `undefined`: only `key`. Empty or a single zero byte: there is no upper end. */
+  /** The exclusive end of the range. `undefined` means only `key`. An empty array or a single zero byte means no upper bound. */
   readonly rangeEnd: Uint8Array | undefined;
 }
 
@@ -25,32 +25,29 @@ export interface User {
   readonly noPassword: boolean;
   /** Ordered by name. */
   readonly roles: readonly string[];
-  /** The auth revision that created the user, or last changed the password or the key of tokens. Tokens from before it are invalid. */
+  /** The auth revision that created the user, or last changed the password or the token signing key. Tokens issued before it are invalid. */
   readonly since: number;
 }
 
-/** Who sent a request, as far as its gateway has verified. */
+/** The sender of a request, as authenticated by its gateway. */
 export interface Caller {
-  /** Empty: nobody has logged in. */
+  /** The user name. It is empty if the sender has not logged in. */
   readonly user: string;
-  /**
-   * The auth revision for which the login holds. The caller must log in again after any later change of users or roles. `undefined`: the
-   * login doesn't end with such changes.
-   */
+  /** The auth revision for which the login is valid. The caller must log in again after any later change of users or roles. `undefined` means that the login survives such changes. */
   readonly revision: number | undefined;
-  /** `since` of the user who logged in with a password. `undefined`: the login doesn't depend on the password. */
+  /** The user's `since` at the time of a login with a password. `undefined` means that the login doesn't depend on the password. */
   readonly since: number | undefined;
 }
 
-/** The cluster's own services, whose reads need no login. */
+/** The caller identity of the cluster's own services, whose reads need no login. */
 export const SYSTEM: Caller = { user: ROOT, revision: undefined, since: undefined };
 
-/** A change of users, roles, or of whether they count. */
+/** A command that changes users or roles, or turns authentication on or off. */
 export type AuthCommand =
   /** @param tokenKey Random bytes in hexadecimal, with which gateways sign tokens. */
   | { readonly action: "enable"; readonly tokenKey: string }
   | { readonly action: "disable" }
-  /** @param replaces False: only a cluster without a key takes this one. */
+  /** @param replaces Whether an existing token key is replaced. If false, the key is set only if the cluster has none. */
   | { readonly action: "set-token-key"; readonly tokenKey: string; readonly replaces: boolean }
   | {
       readonly action: "user-add";
@@ -93,13 +90,13 @@ export type AuthChangeErrorCode =
 
 /** Why a caller was refused. */
 export type AccessErrorCode =
-  /** Nobody has logged in. etcd's text is that of an empty user name. */
+  /** The caller has not logged in. etcd reports this with its message for an empty user name. */
   | "user-name-empty"
   | "user-not-found"
   | "permission-denied"
   /** Users or roles have changed since the login. */
   | "auth-revision-old"
-  /** The user's password has changed since the login, or the user is another one with the same name. */
+  /** The user's password has changed since the login, or the user was deleted and created again with the same name. */
   | "invalid-auth-token";
 
 export interface AccessError {

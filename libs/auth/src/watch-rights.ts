@@ -4,72 +4,72 @@ import type { AccessErrorCode, Caller, KeyPermission } from "./types";
 
 type KeyRange = Pick<KeyPermission, "key" | "rangeEnd">;
 
-interface Watcher {
+/** The login under which the watches of a stream were opened. */
+interface WatchLogin {
   readonly user: string;
-  /** `since` of the user at the last check. `undefined`: a certificate names the user. */
+  /** The user's `since` at the last check. It is `undefined` if a client certificate identifies the user. */
   readonly since: number | undefined;
-  /** The auth revision of the last check. `undefined`: a simple token names `since`, so a new password ends its watches. */
+  /** The auth revision of the last check. It is `undefined` for a simple token: such a token contains `since`, so a new password ends its watches. */
   readonly checkedAt: number | undefined;
 }
 
-/**
- * Decides what the sender of one stream may watch, for gateways and fan-outs alike. A new watch needs a login that still holds. An open
- * one outlives its login, as in etcd, and ends only when its user may no longer read.
- */
+/** Authorizes the watches of one stream, in gateways and fan-outs alike. A new watch needs a login that is still valid. An open watch outlives its login, as in etcd, and ends only when its user loses the read permission. */
 export class WatchRights {
-  #watcher: Watcher | undefined;
+  #login: WatchLogin | undefined;
 
-  /** @param identify Returns who sends the stream, or why its token is refused now. Called only while authentication is on. */
+  /** @param identify Returns the stream's caller, or the reason why its token is now refused. It is called only while authentication is on. */
   constructor(private readonly identify: (access: AccessControl) => Caller | AccessErrorCode) {}
 
-  /** Returns the user whose watchers these are. `undefined`: authentication is off, or the login doesn't hold. */
+  /** Returns the user who owns the stream's watches, or `undefined` if authentication is off or the login is invalid. */
   userUnder(access: AccessControl): string | undefined {
     if (!access.state.isEnabled) return undefined;
-    const caller = this.#watcher ?? this.identify(access);
+    const caller = this.#login ?? this.identify(access);
     return typeof caller === "string" ? undefined : caller.user;
   }
 
-  /** Returns why the sender may not begin to watch all of these ranges. `access` must be as fresh as a linearizable read. */
+  /** Checks that the sender may start to watch all of these ranges, and returns the error code if not. `access` must be as fresh as a linearizable read. */
   refusalOfNew(access: AccessControl, ranges: readonly KeyRange[]): AccessErrorCode | undefined {
     const { state } = access;
     if (!state.isEnabled) return undefined;
     const caller = this.identify(access);
     if (typeof caller === "string") return caller;
-    const isCertified = caller.since === undefined && caller.revision === undefined;
-    const since = isCertified ? undefined : state.users.get(caller.user)?.since;
-    this.#watcher = {
+    const usesCertificate = caller.since === undefined && caller.revision === undefined;
+    const since = usesCertificate ? undefined : state.users.get(caller.user)?.since;
+    this.#login = {
       user: caller.user,
       since,
       checkedAt: caller.since === undefined ? state.revision : undefined,
     };
-    return refusalOfRanges(access, caller, ranges);
+    return checkReadRanges(access, caller, ranges);
   }
 
-  /** Returns why the sender may no longer watch all of these ranges. Must be called after each change of users and roles. */
+  /** Checks that the sender may still watch all of these ranges, and returns the error code if not. It must be called after each change of users and roles. */
   refusalOfOpen(access: AccessControl, ranges: readonly KeyRange[]): AccessErrorCode | undefined {
     if (!access.state.isEnabled) return undefined;
     // The watches began while authentication was off.
-    if (this.#watcher === undefined) return this.refusalOfNew(access, ranges);
-    const { user, since } = (this.#watcher = followed(this.#watcher, access.state));
-    return refusalOfRanges(access, { user, since, revision: undefined }, ranges);
+    if (this.#login === undefined) return this.refusalOfNew(access, ranges);
+    this.#login = followPasswordChange(this.#login, access.state);
+    const { user, since } = this.#login;
+    return checkReadRanges(access, { user, since, revision: undefined }, ranges);
   }
 }
 
 /**
- * Follows a change of the password under a JSON Web Token. A new user of the same name also has a new `since`, and must not inherit the watches. It takes a
- * revision before that one to delete the old user, and one after it to grant a role.
+ * Updates the login after a password change, so that watches opened with a JSON Web Token stay open.
+ *
+ * A user who was deleted and created again also has a new `since`, but must not inherit the watches. The two cases can be told apart because re-creating a user takes one auth revision before `since` (to delete the old user) and one after it (to grant a role).
  */
-function followed(watcher: Watcher, { users, revision }: AuthState): Watcher {
-  const since = users.get(watcher.user)?.since;
-  if (watcher.since === undefined || watcher.checkedAt === undefined || since === undefined) return watcher;
+function followPasswordChange(login: WatchLogin, { users, revision }: AuthState): WatchLogin {
+  const since = users.get(login.user)?.since;
+  if (login.since === undefined || login.checkedAt === undefined || since === undefined) return login;
   const isSameUser =
-    since === watcher.since ||
-    since === watcher.checkedAt + 1 ||
-    (since === revision && users.get(watcher.user)!.roles.length > 0);
-  return isSameUser ? { ...watcher, since, checkedAt: revision } : watcher;
+    since === login.since ||
+    since === login.checkedAt + 1 ||
+    (since === revision && users.get(login.user)!.roles.length > 0);
+  return isSameUser ? { ...login, since, checkedAt: revision } : login;
 }
 
-function refusalOfRanges(
+function checkReadRanges(
   access: AccessControl,
   caller: Caller,
   ranges: readonly KeyRange[],

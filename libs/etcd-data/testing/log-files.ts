@@ -2,7 +2,7 @@ import { utf8 } from "@quorate/base";
 import type { EtcdLogFile } from "../src/log/etcd-log";
 import { encodeFields, fileStem, LogWriter, type MessageField } from "../src/log/log-writer";
 
-/** A record of a log, as a test names it. */
+/** A short description of a WAL record, for tests. */
 export type TestRecord =
   | { readonly entry: readonly [term: number, index: number]; readonly put?: string }
   | { readonly snapshot: readonly [term: number, index: number] }
@@ -10,7 +10,7 @@ export type TestRecord =
 
 export const TEST_IDS = { memberId: 0xfedc_ba98_7654_3210n, clusterId: 5n } as const;
 
-/** etcd allocates more, and leaves the rest empty. */
+/** The size of a test WAL file. Like etcd, which preallocates much more, the writer leaves the unused part filled with zeros. */
 const FILE_BYTES = 4096;
 
 /** Writes the files of a log as etcd does it, one for each list of records. */
@@ -18,15 +18,15 @@ export function logFiles(
   ...files: readonly (readonly TestRecord[])[]
 ): { name: string; bytes: Uint8Array }[] {
   const writer = new LogWriter();
-  const frameOf = (record: TestRecord): Uint8Array => {
+  const encodeFrame = (record: TestRecord): Uint8Array => {
     if ("commit" in record) return writer.frame("state", encodeFields([1, 1], [3, record.commit]));
-    if ("entry" in record) return writer.frame("entry", entryBytes(record));
+    if ("entry" in record) return writer.frame("entry", encodeEntry(record));
     return writer.frame("snapshot", encodeFields([1, record.snapshot[1]], [2, record.snapshot[0]]));
   };
-  return files.map((records, at) => {
+  return files.map((records, sequence) => {
     const bytes = new Uint8Array(FILE_BYTES);
-    bytes.set(Buffer.concat([...writer.head(TEST_IDS), ...records.map(frameOf)]));
-    return { name: `${fileStem(at, 0)}.wal`, bytes };
+    bytes.set(Buffer.concat([...writer.head(TEST_IDS), ...records.map(encodeFrame)]));
+    return { name: `${fileStem(sequence, 0)}.wal`, bytes };
   });
 }
 
@@ -34,7 +34,7 @@ export function readable(files: readonly { name: string; bytes: Uint8Array }[]):
   return files.map(({ name, bytes }) => ({ name, read: (offset) => bytes.subarray(offset) }));
 }
 
-function entryBytes({
+function encodeEntry({
   entry: [term, index],
   put,
 }: Extract<TestRecord, { readonly entry: unknown }>): Uint8Array {

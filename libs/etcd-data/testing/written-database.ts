@@ -18,7 +18,7 @@ export function writtenDatabase(rows: Rows, pageBytes = 1024): Uint8Array {
     for (const [key, value] of bucket) writer.put(key, value);
   }
   const size = writer.end();
-  const file = concatBytes(parts.sort((one, other) => one.offset - other.offset).map(({ bytes }) => bytes));
+  const file = concatBytes(parts.sort((a, b) => a.offset - b.offset).map(({ bytes }) => bytes));
   if (file.length !== size) throw new RangeError(`The file has ${file.length} bytes, not ${size}`);
   return file;
 }

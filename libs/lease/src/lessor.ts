@@ -11,7 +11,7 @@ export interface LessorOptions {
   readonly expiriesPerSecondMax: number;
 }
 
-/** The limit of expiries is etcd's. The checkpoints are not: etcd writes none by default. */
+/** The lessor's default options. The limit of expiries is the same as in etcd. The checkpoint interval differs: etcd writes no checkpoints by default. */
 export const LESSOR_DEFAULTS = { checkpointEveryMs: 60_000, expiriesPerSecondMax: 750 } as const;
 
 /** A lease as the leader sees it. */
@@ -30,12 +30,12 @@ interface Lease extends LeaseView {
   checkpointed: boolean;
   /** The time of the next checkpoint. */
   checkpointAt: number;
-  readonly expiry: Appointment;
-  readonly checkpoint: Appointment;
+  readonly expiry: LeaseTimer;
+  readonly checkpoint: LeaseTimer;
 }
 
-/** The time at which the lessor looks at a lease again. A renewal doesn't move it, so the most frequent operation costs O(1). */
-interface Appointment extends HeapItem {
+/** A heap entry with the time at which the lessor next checks a lease. A renewal doesn't move it, so the most frequent operation costs O(1). */
+interface LeaseTimer extends HeapItem {
   readonly id: LeaseId;
   at: number;
 }
@@ -73,14 +73,14 @@ export class Lessor {
   promote(records: readonly LeaseRecord[], now: number): void {
     invariant(!this.#primary, "a lessor is promoted once per leadership");
     this.#primary = true;
-    const rest = ({ remainingSeconds, ttlSeconds }: LeaseRecord): number => remainingSeconds || ttlSeconds;
-    const ordered = [...records].sort((a, b) => rest(a) - rest(b));
-    const refreshed = now + this.options.electionTimeoutMs;
+    const secondsLeft = ({ remainingSeconds, ttlSeconds }: LeaseRecord): number => remainingSeconds || ttlSeconds;
+    const ordered = [...records].sort((a, b) => secondsLeft(a) - secondsLeft(b));
+    const startTime = now + this.options.electionTimeoutMs;
     const deadlines = spreadDeadlines(
-      ordered.map((record) => refreshed + rest(record) * 1000),
+      ordered.map((record) => startTime + secondsLeft(record) * 1000),
       this.options.expiriesPerSecondMax,
     );
-    for (const [at, record] of ordered.entries()) this.#add(record, deadlines[at]!, now);
+    for (const [index, record] of ordered.entries()) this.#add(record, deadlines[index]!, now);
   }
 
   /** Stops being the leader and drops all deadlines. */
@@ -111,7 +111,11 @@ export class Lessor {
     this.#checkpoints.delete(lease.checkpoint);
   }
 
-  /** Starts the TTL again. @returns False if there is no such lease. O(1). */
+  /**
+   * Starts the TTL again, in O(1).
+   *
+   * @returns False if there is no such lease.
+   */
   renew(id: LeaseId, now: number): boolean {
     const lease = this.#leases.get(id);
     if (lease === undefined) return false;
@@ -120,7 +124,7 @@ export class Lessor {
     return true;
   }
 
-  /** The checkpoint was cleared in the replicated state. */
+  /** Records that the lease's checkpoint was cleared in the replicated state. */
   checkpointCleared(id: LeaseId): void {
     const lease = this.#leases.get(id);
     if (lease !== undefined) lease.checkpointed = false;
@@ -135,16 +139,16 @@ export class Lessor {
       const lease = this.#takeDue(this.#deadlines, now);
       if (lease === undefined) break;
       // The lease was renewed after it was added to the heap.
-      if (lease.deadline > lease.expiry.at) this.#awaitDeadline(lease);
+      if (lease.deadline > lease.expiry.at) this.#armExpiryTimer(lease);
       else expired.push(lease);
     }
     return expired;
   }
 
-  /** A lease from `takeExpired` was not ended. It is due again, or was renewed meanwhile. */
+  /** Schedules a lease again that `takeExpired` returned but that was not ended. It is due again at once, unless it was renewed meanwhile. */
   postpone(id: LeaseId): void {
     const lease = this.#leases.get(id);
-    if (lease !== undefined) this.#awaitDeadline(lease);
+    if (lease !== undefined) this.#armExpiryTimer(lease);
   }
 
   /** Returns the checkpoints that are due now, at most `countMax`. */
@@ -163,12 +167,12 @@ export class Lessor {
         lease.checkpointed = true;
         lease.checkpointAt = now + checkpointEveryMs;
       }
-      this.#awaitCheckpoint(lease);
+      this.#armCheckpointTimer(lease);
     }
     return due;
   }
 
-  #takeDue(heap: Heap<Appointment>, now: number): Lease | undefined {
+  #takeDue(heap: Heap<LeaseTimer>, now: number): Lease | undefined {
     const first = heap.items[0];
     if (first === undefined || first.at > now) return undefined;
     heap.delete(first);
@@ -189,33 +193,33 @@ export class Lessor {
       checkpoint: { id, at: 0, place: -1 },
     };
     this.#leases.set(id, lease);
-    this.#awaitDeadline(lease);
+    this.#armExpiryTimer(lease);
     this.#scheduleCheckpoint(lease, now);
   }
 
-  #awaitDeadline(lease: Lease): void {
+  #armExpiryTimer(lease: Lease): void {
     schedule(this.#deadlines, lease.expiry, lease.deadline);
   }
 
   #scheduleCheckpoint(lease: Lease, now: number): void {
     lease.checkpointAt = now + this.options.checkpointEveryMs;
-    this.#awaitCheckpoint(lease);
+    this.#armCheckpointTimer(lease);
   }
 
-  /** Leases with little time left get no checkpoints until a renewal. */
-  #awaitCheckpoint(lease: Lease): void {
+  /** Schedules the lease's next checkpoint. A lease with little time left gets none until it is renewed. */
+  #armCheckpointTimer(lease: Lease): void {
     if (lease.deadline - lease.checkpointAt > this.options.checkpointEveryMs)
       schedule(this.#checkpoints, lease.checkpoint, lease.checkpointAt);
   }
 }
 
-/** An appointment that is in the heap already keeps its time. */
-function schedule(heap: Heap<Appointment>, appointment: Appointment, at: number): void {
-  if (appointment.place >= 0) return;
-  appointment.at = at;
-  heap.set(appointment);
+/** Adds a timer to the heap. A timer that is already in the heap keeps its time. */
+function schedule(heap: Heap<LeaseTimer>, timer: LeaseTimer, dueAt: number): void {
+  if (timer.place >= 0) return;
+  timer.at = dueAt;
+  heap.set(timer);
 }
 
-function isEarlier(a: Appointment, b: Appointment): boolean {
+function isEarlier(a: LeaseTimer, b: LeaseTimer): boolean {
   return a.at < b.at || (a.at === b.at && a.id < b.id);
 }

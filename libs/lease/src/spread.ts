@@ -10,9 +10,9 @@ const WINDOW_MS = 1000;
  */
 export function spreadDeadlines(deadlines: readonly number[], perSecondMax: number): number[] {
   const spread: number[] = [];
-  for (const [at, deadline] of deadlines.entries()) {
-    const windowAgo = spread[at - perSecondMax];
-    spread.push(windowAgo === undefined ? deadline : Math.max(deadline, windowAgo + WINDOW_MS));
+  for (const [index, deadline] of deadlines.entries()) {
+    const windowStart = spread[index - perSecondMax];
+    spread.push(windowStart === undefined ? deadline : Math.max(deadline, windowStart + WINDOW_MS));
   }
   return spread;
 }

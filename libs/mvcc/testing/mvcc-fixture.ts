@@ -6,7 +6,7 @@ import { VALUE_LAYOUT } from "../src/rows/value-layout";
 import type { MvccColumn, ReadView, RowIterator, ScanOptions } from "../src/model/view";
 import { WriteSession } from "../src/sessions/write-session";
 
-/** Numbers of calls, since the design limits their cost. */
+/** A record of one scan. Tests check these numbers, because the design limits the cost of scans. */
 export interface ScanCall {
   readonly column: MvccColumn;
   readonly keysOnly: boolean;
@@ -41,7 +41,7 @@ export class MvccFixture {
     return session.events;
   }
 
-  /** The same without writing anything. */
+  /** Like `write`, but returns the session without committing it. */
   run(commands: readonly Write[]): WriteSession {
     const session = this.session();
     for (const command of commands) {
@@ -121,7 +121,7 @@ export class MvccFixture {
   }
 }
 
-/** "key=value" for each key-value. */
+/** Formats each key-value as "key=value". */
 export function shown(kvs: readonly KeyValue[]): string[] {
   return kvs.map((kv) => `${textOf(kv.key)}=${textOf(kv.value)}`);
 }

@@ -24,7 +24,7 @@ interface Change {
   readonly key: string;
   readonly main: number;
   readonly sub: number;
-  /** `undefined`: deleted. */
+  /** The value and lease of a put, or `undefined` for a delete. */
   readonly put: { readonly value: Uint8Array; readonly lease: KeyValue["lease"] } | undefined;
 }
 
@@ -48,7 +48,7 @@ export type NaiveCommand =
       readonly request: { readonly revision: Revision; readonly physical: boolean };
     };
 
-class Refused extends Error {
+class RefusalError extends Error {
   constructor(readonly error: MvccError) {
     super(error.code);
   }
@@ -61,7 +61,7 @@ class Refused extends Error {
 export class NaiveStore {
   /** The existing leases. */
   readonly leases = new Set<LeaseId>();
-  #refusedRange: Refused | undefined;
+  #refusedRange: RefusalError | undefined;
   revision = 1;
   compactRevision = -1;
   #changes: Change[] = [];
@@ -71,7 +71,7 @@ export class NaiveStore {
     try {
       return { ok: true, response: this.#execute(command) };
     } catch (error) {
-      if (!(error instanceof Refused)) throw error;
+      if (!(error instanceof RefusalError)) throw error;
       this.#changes = before;
       return { ok: false, error: error.error };
     } finally {
@@ -120,11 +120,11 @@ export class NaiveStore {
         return { kind: "delete-range", response: this.#deleteRange(command.request) };
       case "txn": {
         const path: boolean[] = [];
-        this.#choose(command.request, path);
+        this.#choosePath(command.request, path);
         this.#refusedRange = undefined;
         const response = this.#txn(command.request, path);
-        if (this.#refusedRange !== undefined) throw this.#refusedRange as Refused;
-        return { kind: "txn", response: { ...response, revision: this.#visible() } };
+        if (this.#refusedRange !== undefined) throw this.#refusedRange as RefusalError;
+        return { kind: "txn", response: { ...response, revision: this.#visibleRevision() } };
       }
       case "compact": {
         const { revision } = command.request;
@@ -159,13 +159,13 @@ export class NaiveStore {
     return state;
   }
 
-  #keysIn(range: KeyRange, main: number): KeyValue[] {
+  #keyValuesInRange(range: KeyRange, main: number): KeyValue[] {
     return [...this.#stateAt(main).values()]
       .filter(({ key }) => inRange(range, key))
       .sort((a, b) => compareBytes(a.key, b.key));
   }
 
-  #visible(): Revision {
+  #visibleRevision(): Revision {
     return Math.max(this.revision, this.#changes.at(-1)?.main ?? 0) as Revision;
   }
 
@@ -178,30 +178,30 @@ export class NaiveStore {
   #put(request: PutRequest): PutResponse {
     const old = this.#stateAt(this.revision + 1).get(binaryString(request.key));
     if ((request.ignoreLease || request.ignoreValue) && old === undefined)
-      throw new Refused({ code: "key-not-found" });
+      throw new RefusalError({ code: "key-not-found" });
     this.#refuseLease(request); // in a transaction the key is checked first; for a single put this was checked before
     this.#record(request.key, {
       value: request.ignoreValue ? old!.value : request.value,
       lease: request.ignoreLease ? old!.lease : request.lease,
     });
-    return { revision: this.#visible(), prevKv: request.prevKv ? old : undefined };
+    return { revision: this.#visibleRevision(), prevKv: request.prevKv ? old : undefined };
   }
 
   #refuseLease(request: PutRequest): void {
     if (request.lease !== NO_LEASE && !this.leases.has(request.lease)) {
-      throw new Refused({ code: "lease-not-found" });
+      throw new RefusalError({ code: "lease-not-found" });
     }
   }
 
   #deleteRange(request: DeleteRangeRequest): DeleteRangeResponse {
-    const prevKvs = this.#keysIn(request, this.revision + 1);
+    const prevKvs = this.#keyValuesInRange(request, this.revision + 1);
     for (const { key } of prevKvs) this.#record(key, undefined);
-    return { revision: this.#visible(), deleted: prevKvs.length, prevKvs: request.prevKv ? prevKvs : [] };
+    return { revision: this.#visibleRevision(), deleted: prevKvs.length, prevKvs: request.prevKv ? prevKvs : [] };
   }
 
   #range(request: RangeRequest): RangeResponse {
-    const revision = this.#visible();
-    const all = this.#keysIn(request, request.revision > 0 ? request.revision : revision);
+    const revision = this.#visibleRevision();
+    const all = this.#keyValuesInRange(request, request.revision > 0 ? request.revision : revision);
     if (request.countOnly) return { revision, kvs: [], more: false, count: all.length };
 
     const bounds = [
@@ -227,28 +227,28 @@ export class NaiveStore {
     return { revision, kvs, more, count: all.length };
   }
 
-  #choose(txn: TxnRequest, path: boolean[]): void {
-    const succeeded = txn.compare.every((compare) => this.#holds(compare));
+  #choosePath(txn: TxnRequest, path: boolean[]): void {
+    const succeeded = txn.compare.every((compare) => this.#evaluateCompare(compare));
     path.push(succeeded);
     for (const op of succeeded ? txn.success : txn.failure)
-      if (op.kind === "txn") this.#choose(op.request, path);
+      if (op.kind === "txn") this.#choosePath(op.request, path);
   }
 
-  #holds(compare: Compare): boolean {
-    const kvs = this.#keysIn(compare, this.revision);
-    if (kvs.length === 0) return compare.target.kind !== "value" && resultIs(compare, 0n - numberOf(compare));
+  #evaluateCompare(compare: Compare): boolean {
+    const kvs = this.#keyValuesInRange(compare, this.revision);
+    if (kvs.length === 0) return compare.target.kind !== "value" && matchesOperator(compare, 0n - numericOperand(compare));
     return kvs.every((kv) => {
       switch (compare.target.kind) {
         case "value":
-          return resultIs(compare, BigInt(compareBytes(kv.value, compare.target.operand)));
+          return matchesOperator(compare, BigInt(compareBytes(kv.value, compare.target.operand)));
         case "version":
-          return resultIs(compare, BigInt(kv.version) - numberOf(compare));
+          return matchesOperator(compare, BigInt(kv.version) - numericOperand(compare));
         case "create":
-          return resultIs(compare, BigInt(kv.createRevision) - numberOf(compare));
+          return matchesOperator(compare, BigInt(kv.createRevision) - numericOperand(compare));
         case "mod":
-          return resultIs(compare, BigInt(kv.modRevision) - numberOf(compare));
+          return matchesOperator(compare, BigInt(kv.modRevision) - numericOperand(compare));
         case "lease":
-          return resultIs(compare, kv.lease - numberOf(compare));
+          return matchesOperator(compare, kv.lease - numericOperand(compare));
         default:
           return assertNever(compare.target);
       }
@@ -270,7 +270,7 @@ export class NaiveStore {
         case "txn":
           return { kind: "txn", response: this.#txn(op.request, path) };
         case "none":
-          throw new Refused({ code: "key-not-found" });
+          throw new RefusalError({ code: "key-not-found" });
         default:
           return assertNever(op);
       }
@@ -284,7 +284,7 @@ export class NaiveStore {
       if (request.revision !== 0) this.#checkRevision(request.revision);
       return request;
     } catch (error) {
-      this.#refusedRange ??= error as Refused;
+      this.#refusedRange ??= error as RefusalError;
       return { ...request, revision: 0 as Revision };
     }
   }
@@ -295,11 +295,11 @@ export class NaiveStore {
   }
 
   #refuseFuture(requested: Revision): never {
-    throw new Refused({ code: "future-revision", requested, current: this.revision as Revision });
+    throw new RefusalError({ code: "future-revision", requested, current: this.revision as Revision });
   }
 
   #refuseCompacted(requested: Revision): never {
-    throw new Refused({ code: "compacted", requested, compacted: this.compactRevision as Revision });
+    throw new RefusalError({ code: "compacted", requested, compacted: this.compactRevision as Revision });
   }
 }
 
@@ -325,11 +325,11 @@ function bySortTarget(request: RangeRequest, a: KeyValue, b: KeyValue): number {
   }
 }
 
-function numberOf(compare: Compare): bigint {
+function numericOperand(compare: Compare): bigint {
   return compare.target.kind === "value" ? 0n : BigInt(compare.target.operand);
 }
 
-function resultIs(compare: Compare, order: bigint): boolean {
+function matchesOperator(compare: Compare, order: bigint): boolean {
   switch (compare.result) {
     case "equal":
       return order === 0n;

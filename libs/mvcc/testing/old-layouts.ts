@@ -34,14 +34,14 @@ export function separateLargeValues(view: ReadView, batch: WriteBatch, inlineByt
     growth += value.length - (before?.length ?? -key.length);
     batch.put(column, key, value);
   };
-  for (const [key, row] of rowsOf(view, "history")) {
+  for (const [key, row] of readAllRows(view, "history")) {
     if (isEndRowKey(key) || supersedingOf(row) === 0 || valueOfHistory(row).length <= inlineBytesMax)
       continue;
     put("history", endRowKey(key), encodeEnd(supersedingOf(row), OWN_MEMORY));
     writeUint64(row, SUPERSEDING_FIELD, 0);
     put("history", key, row);
   }
-  for (const [key, row] of rowsOf(view, "latest")) {
+  for (const [key, row] of readAllRows(view, "latest")) {
     if (isSeparate(row) || valueBytesOfLatest(row) <= inlineBytesMax) continue;
     put("history", historyKey(key, modOfLatest(row)), historyRowOf(row, 0 as Revision, OWN_MEMORY));
     put("latest", key, separateLatestOf(row));
@@ -49,10 +49,10 @@ export function separateLargeValues(view: ReadView, batch: WriteBatch, inlineByt
   return growth;
 }
 
-function rowsOf(view: ReadView, column: "latest" | "history"): [key: Uint8Array, row: Uint8Array][] {
-  const found: [Uint8Array, Uint8Array][] = [];
+function readAllRows(view: ReadView, column: "latest" | "history"): [key: Uint8Array, row: Uint8Array][] {
+  const copies: [Uint8Array, Uint8Array][] = [];
   using rows = view.scan(column, EMPTY_BYTES, undefined);
   for (let row = rows.next(); row !== undefined; row = rows.next())
-    found.push([copyOf(row.key), copyOf(row.value)]);
-  return found;
+    copies.push([copyOf(row.key), copyOf(row.value)]);
+  return copies;
 }

@@ -44,11 +44,11 @@ const bound = fc
   .oneof({ weight: 5, arbitrary: fc.constant(0) }, { weight: 1, arbitrary: fc.integer({ min: -1, max: 30 }) })
   .map((n) => n as Revision);
 
-/** Numbers from here on are counted back from the current revision: see `resolveRevisions`. */
-const BACK = 1000;
+/** Generated revisions from this number on count back from the current revision: see `resolveRevisions`. */
+const RELATIVE_REVISION_BASE = 1000;
 const someRevision = fc.oneof(
   { weight: 1, arbitrary: fc.integer({ min: -3, max: 6 }) },
-  { weight: 5, arbitrary: fc.integer({ min: BACK - 1, max: BACK + 15 }) },
+  { weight: 5, arbitrary: fc.integer({ min: RELATIVE_REVISION_BASE - 1, max: RELATIVE_REVISION_BASE + 15 }) },
 );
 const requestedRevision = fc
   .oneof({ weight: 2, arbitrary: fc.constant(0) }, { weight: 3, arbitrary: someRevision })
@@ -148,10 +148,10 @@ export const commands: fc.Arbitrary<Exclude<NaiveCommand, { readonly kind: "rang
 /**
  * Replaces revisions relative to the current one by absolute ones. Fixed numbers would nearly all be in the future of a short run.
  */
-export function resolveRevisions<T>(of: T, current: number): T {
-  if (Array.isArray(of)) return of.map((part) => resolveRevisions<unknown>(part, current)) as T;
-  if (of === null || typeof of !== "object" || of instanceof Uint8Array) return of;
-  const fields = Object.entries(of).map(([name, value]: [string, unknown]) => [
+export function resolveRevisions<T>(request: T, current: number): T {
+  if (Array.isArray(request)) return request.map((part) => resolveRevisions<unknown>(part, current)) as T;
+  if (request === null || typeof request !== "object" || request instanceof Uint8Array) return request;
+  const fields = Object.entries(request).map(([name, value]: [string, unknown]) => [
     name,
     name === "revision" ? absolute(value as number, current) : resolveRevisions(value, current),
   ]);
@@ -159,5 +159,5 @@ export function resolveRevisions<T>(of: T, current: number): T {
 }
 
 function absolute(revision: number, current: number): number {
-  return revision < BACK - 1 ? revision : Math.max(0, current - (revision - BACK));
+  return revision < RELATIVE_REVISION_BASE - 1 ? revision : Math.max(0, current - (revision - RELATIVE_REVISION_BASE));
 }

@@ -16,11 +16,11 @@ type Bytes = Uint8Array | string;
 
 const NO_REVISION = 0 as Revision;
 
-export function bytes(of: Bytes): Uint8Array {
-  return typeof of === "string" ? utf8(of) : of;
+export function bytes(value: Bytes): Uint8Array {
+  return typeof value === "string" ? utf8(value) : value;
 }
 
-export function rangeRequest(key: Bytes, end?: Bytes, rest: Partial<RangeRequest> = {}): RangeRequest {
+export function rangeRequest(key: Bytes, end?: Bytes, overrides: Partial<RangeRequest> = {}): RangeRequest {
   return {
     key: bytes(key),
     rangeEnd: end === undefined ? undefined : bytes(end),
@@ -35,11 +35,11 @@ export function rangeRequest(key: Bytes, end?: Bytes, rest: Partial<RangeRequest
     maxModRevision: NO_REVISION,
     minCreateRevision: NO_REVISION,
     maxCreateRevision: NO_REVISION,
-    ...rest,
+    ...overrides,
   };
 }
 
-export function putRequest(key: Bytes, value: Bytes = "", rest: Partial<PutRequest> = {}): PutRequest {
+export function putRequest(key: Bytes, value: Bytes = "", overrides: Partial<PutRequest> = {}): PutRequest {
   return {
     key: bytes(key),
     value: bytes(value),
@@ -47,7 +47,7 @@ export function putRequest(key: Bytes, value: Bytes = "", rest: Partial<PutReque
     prevKv: false,
     ignoreValue: false,
     ignoreLease: false,
-    ...rest,
+    ...overrides,
   };
 }
 
@@ -68,10 +68,10 @@ export function txnRequest(parts: Partial<TxnRequest>): TxnRequest {
   return { compare: [], success: [], failure: [], ...parts };
 }
 
-export function revision(of: number): Revision {
-  return of as Revision;
+export function revision(value: number): Revision {
+  return value as Revision;
 }
 
-export function lease(of: bigint): LeaseId {
-  return of as LeaseId;
+export function lease(value: bigint): LeaseId {
+  return value as LeaseId;
 }

@@ -52,20 +52,24 @@ export class Alarms {
     return type === undefined ? this.#active : this.#active.filter((alarm) => alarm.type === type);
   }
 
-  /** @returns The alarm that is active now or was deactivated; empty if nothing was active. */
+  /**
+   * Activates or deactivates an alarm.
+   *
+   * @returns The alarm that is now active or was deactivated; empty if nothing was active.
+   */
   change({ action, type, memberId }: AlarmRequest): AlarmsResponse["alarms"] {
     if (type === undefined) return [];
-    const known = this.#active.find((alarm) => alarm.type === type && alarm.memberId === memberId);
-    if (action === "activate" && known !== undefined) return [known];
-    if (action === "deactivate" && known === undefined) return [];
-    const alarm = known ?? { type, memberId };
-    const others = this.#active.filter((other) => other !== known);
-    this.#active = action === "activate" ? [...others, alarm].sort(inOrder) : others;
+    const existing = this.#active.find((alarm) => alarm.type === type && alarm.memberId === memberId);
+    if (action === "activate" && existing !== undefined) return [existing];
+    if (action === "deactivate" && existing === undefined) return [];
+    const alarm = existing ?? { type, memberId };
+    const others = this.#active.filter((other) => other !== existing);
+    this.#active = action === "activate" ? [...others, alarm].sort(compareAlarms) : others;
     this.#changes.push({ action, alarm });
     return [alarm];
   }
 
-  /** The error if an active alarm refuses the command. */
+  /** Returns the error if an active alarm forbids the command. */
   refusalOf(command: Command, membership: Membership): AlarmError | undefined {
     if (this.#active.length === 0) return undefined;
     if (this.#isCorrupt(membership) && changesData(command)) return { code: "corrupt-cluster" };
@@ -76,7 +80,7 @@ export class Alarms {
   #isCorrupt(membership: Membership): boolean {
     const corrupt = this.ofType("corrupt");
     if (!rulesAt(membership.clusterVersion).toleratesCorruptMinority) return corrupt.length > 0;
-    return !isMajoritySound(corrupt, membership);
+    return !hasHealthyMajority(corrupt, membership);
   }
 
   /** The changes from position `from` on, in the form that the effect hash covers. */
@@ -84,14 +88,14 @@ export class Alarms {
     const changes = this.#changes.slice(from);
     if (changes.length === 0) return EMPTY_BYTES;
     const bytes = new Uint8Array(changes.length * ROW_KEY_BYTES);
-    for (const [at, { action, alarm }] of changes.entries()) {
-      bytes.set(rowKey(alarm), at * ROW_KEY_BYTES);
-      bytes[at * ROW_KEY_BYTES] = action === "activate" ? 1 : 2;
+    for (const [index, { action, alarm }] of changes.entries()) {
+      bytes.set(rowKey(alarm), index * ROW_KEY_BYTES);
+      bytes[index * ROW_KEY_BYTES] = action === "activate" ? 1 : 2;
     }
     return bytes;
   }
 
-  /** Puts the changes into `batch` and starts again. */
+  /** Puts the changes into `batch`, and resets the list of changes. */
   flush(batch: StateBatch): void {
     for (const { action, alarm } of this.#changes) {
       if (action === "activate") batch.put("meta", rowKey(alarm), EMPTY_BYTES);
@@ -101,23 +105,19 @@ export class Alarms {
   }
 }
 
-/**
- * True if the corrupt members are known and a majority of sound ones is left. Corrupt members are fenced and take no part, so
- * writes are as safe as if these members were down. An alarm without a member id says that no majority agrees on the state. Removed
- * members don't count. With a witness, a sound half is enough.
- */
-function isMajoritySound(
+/** True if the corrupt members are known and a majority of healthy ones is left. Corrupt members are fenced and take no part, so writes are as safe as if these members were down. An alarm without a member id means that no majority agrees on the state. Removed members don't count. With a witness, a healthy half is enough. */
+function hasHealthyMajority(
   corrupt: readonly Alarm[],
   { members, removed, configuration }: Membership,
 ): boolean {
   if (corrupt.length === 0) return true;
-  const isNamed = (id: bigint): boolean => corrupt.some(({ memberId }) => memberId === id);
+  const hasAlarm = (id: bigint): boolean => corrupt.some(({ memberId }) => memberId === id);
   const isKnown = ({ memberId }: Alarm): boolean =>
     members.some(({ id }) => id === memberId) || removed.some((id) => id === memberId);
-  return corrupt.every(isKnown) && couldBeQuorum(configuration, (id) => !isNamed(id));
+  return corrupt.every(isKnown) && couldBeQuorum(configuration, (id) => !hasAlarm(id));
 }
 
-/** As in etcd, a put counts even if it makes a value smaller, and a transaction if it contains a put anywhere. */
+/** True if a NOSPACE alarm refuses the command. As in etcd, a put counts even if it makes a value smaller, and so does a transaction with a put anywhere. */
 function addsData(command: Command): boolean {
   return (
     command.kind === "put" ||
@@ -133,7 +133,7 @@ function changesData(command: Command): boolean {
 function storedAlarms(view: StateView): Alarm[] {
   const alarms: Alarm[] = [];
   using rows = view.scan("meta", PREFIX, afterPrefix(PREFIX));
-  for (let row = rows.next(); row !== undefined; row = rows.next()) alarms.push(alarmOf(row.key));
+  for (let row = rows.next(); row !== undefined; row = rows.next()) alarms.push(decodeAlarmKey(row.key));
   return alarms;
 }
 
@@ -145,7 +145,7 @@ function rowKey({ type, memberId }: Alarm): Uint8Array {
   return key;
 }
 
-function alarmOf(key: Uint8Array): Alarm {
+function decodeAlarmKey(key: Uint8Array): Alarm {
   invariant(key.length === ROW_KEY_BYTES, "the key of an alarm has a fixed size", { length: key.length });
   const code = key[TYPE_OFFSET];
   const type = (Object.keys(TYPE_CODES) as AlarmType[]).find((name) => TYPE_CODES[name] === code);
@@ -154,7 +154,7 @@ function alarmOf(key: Uint8Array): Alarm {
   return { type, memberId };
 }
 
-function inOrder(a: Alarm, b: Alarm): number {
+function compareAlarms(a: Alarm, b: Alarm): number {
   if (a.type !== b.type) return TYPE_CODES[a.type] - TYPE_CODES[b.type];
   return a.memberId < b.memberId ? -1 : 1;
 }

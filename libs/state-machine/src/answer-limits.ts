@@ -1,4 +1,4 @@
-/** The largest message that gRPC clients accept, minus room for the header. */
+/** The largest response: the largest message that gRPC clients accept, minus space for the header. */
 export const ANSWER_BYTES_MAX = 2 ** 31 - 1024;
 
 /**
@@ -7,7 +7,7 @@ export const ANSWER_BYTES_MAX = 2 ** 31 - 1024;
  */
 export const REQUEST_BYTES_LIMIT = 16 * 1024 * 1024;
 
-/** These limits decide whether a command runs, so a change needs a new cluster version. */
+/** The limits for the response of a write. They decide whether a command runs, so a change needs a new cluster version. */
 export const ANSWER_LIMITS = {
   answerBytesMax: ANSWER_BYTES_MAX,
   keyValueBytesMax: REQUEST_BYTES_LIMIT,

@@ -2,7 +2,7 @@
 export interface ApplyReport {
   /** The index of the entry. */
   readonly index: number;
-  /** {@link OPERATOR}: an operator decides for the members that don't answer. */
+  /** The reporting member, or {@link OPERATOR} if an operator decides for the members that don't respond. */
   readonly memberId: bigint;
   /** Rises with each report of a member, also after restarts, so that a delayed older report is ignored. */
   readonly attempt: number;
@@ -12,7 +12,7 @@ export interface ApplyReport {
   readonly mayHaveApplied: boolean;
 }
 
-/** No member has this id. */
+/** The member id in an operator's report. No member has this id. */
 export const OPERATOR = 0n;
 
 /**
@@ -20,7 +20,7 @@ export const OPERATOR = 0n;
  *
  * A request is void only after every member has reported that it can't apply the entry. A member that has applied the entry never
  * reports it. If the member has lost the end of its state, it can't know, and sets `mayHaveApplied`. So a request that may have been
- * acknowledged is never given up without an operator.
+ * acknowledged is never discarded without an operator.
  *
  * All members read the same log and reach the same decision. If the rest of the entry still fails, members report again in a new
  * round.
@@ -44,7 +44,7 @@ export class ApplyReports {
     return this.#rounds;
   }
 
-  /** The number of a member's last report in the log; 0: none. */
+  /** Returns the attempt number of a member's last report in the log, or 0 if there is none. */
   attemptOf(memberId: bigint): number {
     return this.#attempts.get(memberId) ?? 0;
   }
@@ -63,7 +63,7 @@ export class ApplyReports {
 
   #decide(): void {
     if (this.#reports.size === 0) return;
-    for (const { failing } of this.#reports.values()) for (const at of failing) this.#voided.add(at);
+    for (const { failing } of this.#reports.values()) for (const position of failing) this.#voided.add(position);
     this.#reports.clear();
     this.#rounds += 1;
   }

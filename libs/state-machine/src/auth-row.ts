@@ -13,14 +13,14 @@ import {
 import { assertKnownFormat } from "./cluster-version";
 import type { StateColumn, StateBatch, StateView } from "./columns";
 
-/** The row of `meta` with all users and roles. Missing: there have never been any. */
-const AUTH = utf8("auth");
+/** The key of the row of `meta` with all users and roles. The row is missing if there have never been any. */
+const AUTH_ROW_KEY = utf8("auth");
 
 /** The users and roles. They are replicated state and changed only by commands. */
 export class Auth {
   #access: AccessControl;
   /** The encoded state, if it has changed in the current batch. */
-  #changed: Uint8Array | undefined;
+  #pendingRow: Uint8Array | undefined;
 
   /** @throws {UnsupportedVersionError} A newer build wrote the row. */
   constructor(view: StateView) {
@@ -40,49 +40,52 @@ export class Auth {
     if ("code" in next) return next;
     if (next === this.state) return undefined;
     this.#access = new AccessControl(next);
-    this.#changed = encodeAuth(next);
+    this.#pendingRow = encodeAuth(next);
     return undefined;
   }
 
-  /** The state in the form that the effect hash covers, if it is no longer `before`. */
+  /** Returns the encoded state for the effect hash if it has changed since `before`, and otherwise empty bytes. */
   encodedSince(before: AuthState): Uint8Array {
-    return before === this.state ? EMPTY_BYTES : this.#changed!;
+    return before === this.state ? EMPTY_BYTES : this.#pendingRow!;
   }
 
   /** Puts the state into `batch` if it has changed. */
   flush(batch: StateBatch): void {
-    if (this.#changed !== undefined) batch.put("meta", AUTH, this.#changed);
-    this.#changed = undefined;
+    if (this.#pendingRow !== undefined) batch.put("meta", AUTH_ROW_KEY, this.#pendingRow);
+    this.#pendingRow = undefined;
   }
 }
 
-/** For a new store. */
+/** Writes the users and roles into a new store. */
 export function storeAuth(batch: StateBatch, state: AuthState): void {
-  batch.put("meta", AUTH, encodeAuth(state));
+  batch.put("meta", AUTH_ROW_KEY, encodeAuth(state));
 }
 
 /**
- * Returns the value of a row as backups and restored states have it: without the key of tokens. Whoever knows this key can log in as
- * any user.
+ * Returns the value of a row as backups and restored states have it: without the token signing key. Anyone who knows this key can log in as any user.
  *
  * @throws {UnsupportedVersionError} A newer build wrote the row.
  */
 export function withoutTokenKey(column: StateColumn, key: Uint8Array, value: Uint8Array): Uint8Array {
-  if (column !== "meta" || !equalBytes(key, AUTH)) return value;
-  return encodeAuth({ ...authIn(value), tokenKey: "" });
+  if (column !== "meta" || !equalBytes(key, AUTH_ROW_KEY)) return value;
+  return encodeAuth({ ...decodeAuthRow(value), tokenKey: "" });
 }
 
-/** @returns The users and roles without the key of tokens, or `undefined` for another row of `meta`. */
+/**
+ * Decodes the users and roles from a row of `meta`, without the token signing key. Returns `undefined` for any other row.
+ *
+ * @returns The users and roles without the key of tokens, or `undefined` for another row of `meta`.
+ */
 export function authInRow(key: Uint8Array, value: Uint8Array): AuthState | undefined {
-  return equalBytes(key, AUTH) ? { ...authIn(value), tokenKey: "" } : undefined;
+  return equalBytes(key, AUTH_ROW_KEY) ? { ...decodeAuthRow(value), tokenKey: "" } : undefined;
 }
 
 function loadAuth(view: StateView): AuthState {
-  const row = view.get("meta", AUTH);
-  return row === undefined ? NO_AUTH : authIn(row);
+  const row = view.get("meta", AUTH_ROW_KEY);
+  return row === undefined ? NO_AUTH : decodeAuthRow(row);
 }
 
-function authIn(row: Uint8Array): AuthState {
+function decodeAuthRow(row: Uint8Array): AuthState {
   const { format, ...state } = decodeAuth(row);
   assertKnownFormat("the users and roles", format, AUTH_FORMAT);
   return state;

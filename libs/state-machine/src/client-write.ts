@@ -1,9 +1,6 @@
 import type { Command } from "./types";
 
-/**
- * Whether a command stores something that a client relies on. A cluster that nobody uses still lets leases expire, compacts, and changes its
- * members and its key for tokens.
- */
+/** Whether a command stores something that a client relies on. Other commands also occur in a cluster without clients: it still expires leases, compacts, and changes its members and its token signing key. */
 export function isClientWrite(command: Command): boolean {
   switch (command.kind) {
     case "put":

@@ -1,5 +1,5 @@
 /*
- * The cluster version is part of the replicated membership. It decides by which rules entries are applied, and changes at one place
+ * The cluster version is part of the replicated membership. It decides by which rules entries are applied, and changes at one position
  * in the log. So members of different builds apply the same entries in the same way.
  *
  * The effects of an entry under an earlier version must never change. New behaviour raises `CLUSTER_VERSION_MAX`, and the code compares

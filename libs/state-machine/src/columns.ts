@@ -4,20 +4,20 @@ import { KEY_BYTES_MAX, type MvccColumn, type ReadView, type WriteBatch } from "
 /** The columns of applied state. `meta` holds the applied position and the store's revisions, in the same batch. */
 export type StateColumn = MvccColumn | "lease" | "meta";
 
-/** The uses of a column. */
+/** How a column is used: which hashes, snapshots, backups and exports include it. */
 export interface ColumnUse {
-  /** Part of `StateMachine.hash`, which covers the whole store of one member. */
+  /** Whether the column is part of `StateMachine.hash`, which covers the whole store of one member. */
   readonly isHashed: boolean;
-  /** Sent to a member that the log can no longer bring up to date. */
+  /** Whether the column is part of Raft snapshots, which go to a member that the log can no longer bring up to date. */
   readonly isInSnapshots: boolean;
   readonly isInFullBackups: boolean;
   /** The rows in an incremental backup. "none" needs a column that is rebuilt from the rows of `event`. */
   readonly inIncrementalBackups: "all" | "changed" | "none";
-  /** Part of `etcdctl snapshot save`. If users can change the column, `quorate export` needs it too. */
+  /** Whether the column is part of `etcdctl snapshot save`. If users can change the column, `quorate export` needs it too. */
   readonly isExported: boolean;
-  /** Its bytes count towards the quota. */
+  /** Whether the column's bytes count towards the storage quota. */
   readonly isData: boolean;
-  /** It has few rows, so RocksDB gets little memory for it. */
+  /** Whether the column has few rows, so that RocksDB gets little memory for it. */
   readonly isSmall: boolean;
 }
 
@@ -93,7 +93,11 @@ export const META_ROWS = {
 
 export type MetaRow = keyof typeof META_ROWS;
 
-/** @returns `undefined` if the table lacks the row. */
+/**
+ * Returns the kind of a row of `meta`, or `undefined` if {@link META_ROWS} doesn't list it.
+ *
+ * @returns `undefined` if the table lacks the row.
+ */
 export function metaRowOf(key: Uint8Array): MetaRow | undefined {
   const text = binaryString(key);
   return (Object.keys(META_ROWS) as MetaRow[]).find((row) => text.startsWith(row));
@@ -104,7 +108,7 @@ export function isRowOfMember(column: StateColumn, key: Uint8Array): boolean {
   return row !== undefined && META_ROWS[row] === "member";
 }
 
-/** A `switch` over these that ends with `assertNever` doesn't compile if a column is missing. */
+/** The columns that are exported. A `switch` over them that ends with `assertNever` doesn't compile if a column is missing. */
 export type ExportedColumn = {
   [column in StateColumn]: (typeof COLUMN_USES)[column]["isExported"] extends true ? column : never;
 }[StateColumn];
@@ -133,8 +137,8 @@ export function isExportedColumn(column: string): column is ExportedColumn {
   return isStateColumn(column) && COLUMN_USES[column].isExported;
 }
 
-function columnsWith(isWanted: (use: ColumnUse) => boolean): readonly StateColumn[] {
-  return STATE_COLUMNS.filter((column) => isWanted(COLUMN_USES[column]));
+function columnsWith(matches: (use: ColumnUse) => boolean): readonly StateColumn[] {
+  return STATE_COLUMNS.filter((column) => matches(COLUMN_USES[column]));
 }
 
 /** The store as the state machine reads it: see `ReadView`. */

@@ -4,39 +4,36 @@ import { NO_LEASE, type LeaseId } from "@quorate/lease";
 import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "@quorate/mvcc";
 import type { Command, ReadCommand } from "./types";
 
-/** What the checks of one caller need. */
+/** The inputs for the permission checks of one caller. */
 export interface CallerAccess {
   readonly access: AccessControl;
-  /** `undefined`: the request names no caller. */
+  /** The caller, or `undefined` if the request has none. */
   readonly caller: Caller | undefined;
   /** The keys that are attached to a lease, in any order. */
   readonly keysOfLease: (id: LeaseId) => Iterable<Uint8Array>;
 }
 
-/**
- * Returns why the caller may not run the command, while authentication is on. Every kind of command and every nested request has its
- * rule here. The rules have etcd's order, so that a request with several faults gets etcd's error.
- */
-export function refusalOfCommand(by: CallerAccess, command: Command): AuthError | undefined {
-  const { access, caller } = by;
+/** Checks that the caller may run the command while authentication is on, and returns the error if not. Every kind of command and every nested request has its rule here. The rules run in the same order as in etcd, so that a request with several faults gets etcd's error. */
+export function refusalOfCommand(context: CallerAccess, command: Command): AuthError | undefined {
+  const { access, caller } = context;
   switch (command.kind) {
     case "put":
-      return refusalOfPut(by, command.request);
+      return authorizePut(context, command.request);
     case "delete-range":
-      return refusalOfDelete(by, command.request);
+      return authorizeDelete(context, command.request);
     case "txn":
-      return refusalOfTxn(by, command.request);
+      return authorizeTxn(context, command.request);
     case "lease-grant":
       return access.refusalOfUser(caller);
     case "lease-revoke":
-      return access.refusalOfUser(caller) ?? refusalOfLeaseKeys(by, command.request.id, "write");
+      return access.refusalOfUser(caller) ?? authorizeLeaseKeys(context, command.request.id, "write");
     case "auth":
       return access.refusalOfRoot(caller);
     case "quota":
       return command.request.action === "count" ? undefined : access.refusalOfRoot(caller);
     case "compact":
     case "alarm":
-      // Leaders do this, too, and name no caller. Gateways name one for each request of a client.
+      // Leaders also propose these commands, without a caller. Gateways set a caller for each request of a client.
       return caller === undefined ? undefined : access.refusalOfRoot(caller);
     case "lease-expire":
     case "lease-checkpoint":
@@ -50,16 +47,16 @@ export function refusalOfCommand(by: CallerAccess, command: Command): AuthError 
 }
 
 /**
- * Returns why the caller may not get the response to a read, while authentication is on.
+ * Checks that the caller may perform a read while authentication is on, and returns the error if not.
  *
  * @param leases Lists all leases.
  */
 export function refusalOfRead(
-  by: CallerAccess,
+  context: CallerAccess,
   command: ReadCommand,
   leases: () => readonly LeaseId[],
 ): AuthError | undefined {
-  const { access, caller } = by;
+  const { access, caller } = context;
   switch (command.kind) {
     case "range":
     case "page":
@@ -67,37 +64,37 @@ export function refusalOfRead(
     case "unread":
       return access.refusalOfRead(caller, command.request);
     case "txn":
-      return refusalOfTxn(by, command.request);
+      return authorizeTxn(context, command.request);
     case "lease-access":
-      return access.refusalOfUser(caller) ?? refusalOfLeaseKeys(by, command.id, command.access);
+      return access.refusalOfUser(caller) ?? authorizeLeaseKeys(context, command.id, command.access);
     case "leases":
-      // The ids alone would let the caller ask about leases of others, or end them.
+      // Even the ids are protected: they would let the caller query or revoke the leases of others.
       return (
-        access.refusalOfUser(caller) ?? firstRefusal(leases(), (id) => refusalOfLeaseKeys(by, id, "read"))
+        access.refusalOfUser(caller) ?? firstError(leases(), (id) => authorizeLeaseKeys(context, id, "read"))
       );
     case "alarms":
       return access.refusalOfUser(caller);
     case "quotas":
       return command.request.isLiveOnly ? undefined : access.refusalOfUser(caller);
     case "auth":
-      return undefined; // only gateways ask
+      return undefined; // only gateways send this read
     default:
       return assertNever(command);
   }
 }
 
-function refusalOfPut(by: CallerAccess, { key, lease, prevKv }: PutRequest): AuthError | undefined {
-  const { access, caller } = by;
+function authorizePut(context: CallerAccess, { key, lease, prevKv }: PutRequest): AuthError | undefined {
+  const { access, caller } = context;
   const range = { key, rangeEnd: undefined };
   return (
     access.refusalOfWrite(caller, range) ??
-    // The end of the lease would delete the key, and its keys show who else uses it.
-    (lease === NO_LEASE ? undefined : refusalOfLeaseKeys(by, lease, "write")) ??
+    // Attaching a key to a lease needs write access to the lease's keys: the end of the lease would delete the key, and its keys show who else uses it.
+    (lease === NO_LEASE ? undefined : authorizeLeaseKeys(context, lease, "write")) ??
     (prevKv ? access.refusalOfRead(caller, range) : undefined)
   );
 }
 
-function refusalOfDelete(
+function authorizeDelete(
   { access, caller }: CallerAccess,
   request: DeleteRangeRequest,
 ): AuthError | undefined {
@@ -107,26 +104,26 @@ function refusalOfDelete(
   );
 }
 
-/** Both branches are checked: which one runs would tell the caller something about the compared keys. */
-function refusalOfTxn(by: CallerAccess, { compare, success, failure }: TxnRequest): AuthError | undefined {
+/** Checks both branches of a transaction, because which one runs would reveal something about the compared keys. */
+function authorizeTxn(context: CallerAccess, { compare, success, failure }: TxnRequest): AuthError | undefined {
   return (
-    firstRefusal(compare, (compared) => by.access.refusalOfRead(by.caller, compared)) ??
-    firstRefusal([...success, ...failure], (operation) => refusalOfOperation(by, operation)) ??
-    // An empty transaction still tells the revision.
-    by.access.refusalOfUser(by.caller)
+    firstError(compare, (compared) => context.access.refusalOfRead(context.caller, compared)) ??
+    firstError([...success, ...failure], (operation) => authorizeOperation(context, operation)) ??
+    // Even an empty transaction reveals the revision, so it needs a valid user.
+    context.access.refusalOfUser(context.caller)
   );
 }
 
-function refusalOfOperation(by: CallerAccess, operation: RequestOp): AuthError | undefined {
+function authorizeOperation(context: CallerAccess, operation: RequestOp): AuthError | undefined {
   switch (operation.kind) {
     case "range":
-      return by.access.refusalOfRead(by.caller, operation.request);
+      return context.access.refusalOfRead(context.caller, operation.request);
     case "put":
-      return refusalOfPut(by, operation.request);
+      return authorizePut(context, operation.request);
     case "delete-range":
-      return refusalOfDelete(by, operation.request);
+      return authorizeDelete(context, operation.request);
     case "txn":
-      return refusalOfTxn(by, operation.request);
+      return authorizeTxn(context, operation.request);
     case "none":
       return undefined;
     default:
@@ -134,24 +131,24 @@ function refusalOfOperation(by: CallerAccess, operation: RequestOp): AuthError |
   }
 }
 
-function refusalOfLeaseKeys(
+function authorizeLeaseKeys(
   { access, caller, keysOfLease }: CallerAccess,
   lease: LeaseId,
-  wanted: "read" | "write",
+  requiredAccess: "read" | "write",
 ): AuthError | undefined {
   if (access.refusalOfRoot(caller) === undefined) return undefined;
-  return firstRefusal(keysOfLease(lease), (key) => {
+  return firstError(keysOfLease(lease), (key) => {
     const range = { key, rangeEnd: undefined };
-    return wanted === "read" ? access.refusalOfRead(caller, range) : access.refusalOfWrite(caller, range);
+    return requiredAccess === "read" ? access.refusalOfRead(caller, range) : access.refusalOfWrite(caller, range);
   });
 }
 
-function firstRefusal<Item>(
+function firstError<Item>(
   items: Iterable<Item>,
-  refusalOf: (item: Item) => AuthError | undefined,
+  check: (item: Item) => AuthError | undefined,
 ): AuthError | undefined {
   for (const item of items) {
-    const refusal = refusalOf(item);
+    const refusal = check(item);
     if (refusal !== undefined) return refusal;
   }
   return undefined;

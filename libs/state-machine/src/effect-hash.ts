@@ -5,7 +5,7 @@ import type { CommandOutcome, StateError } from "./types";
 /** The effects of one entry. They don't depend on how entries are batched. */
 export interface EntryEffects {
   readonly index: number;
-  /** After the entry. */
+  /** The store's revision and compact revision after the entry. */
   readonly revision: Revision;
   readonly compactRevision: Revision;
   readonly outcomes: readonly CommandOutcome[];
@@ -22,18 +22,18 @@ export interface EntryEffects {
   readonly auth: Uint8Array;
 }
 
-/** Stands for bytes that are no longer in memory. */
+/** The CRC-32 and the length of bytes that are no longer in memory. */
 export interface Checksum {
   readonly crc: number;
   readonly length: number;
 }
 
 export function extendChecksum(before: Checksum | undefined, bytes: Uint8Array): Checksum {
-  return { crc: withBytes(bytes, before?.crc ?? 0), length: (before?.length ?? 0) + bytes.length };
+  return { crc: chainBytes(bytes, before?.crc ?? 0), length: (before?.length ?? 0) + bytes.length };
 }
 
 const HEADER_BYTES = 24;
-const FRAMES = new ScratchMemory();
+const FRAME_SCRATCH = new ScratchMemory();
 
 /**
  * The effect hash after an entry, computed from the hash before it. Members with different hashes at the same index have diverged.
@@ -41,31 +41,35 @@ const FRAMES = new ScratchMemory();
  */
 export function chainEffects(before: number, effects: EntryEffects): number {
   const { outcomes } = effects;
-  const frame = FRAMES.take(HEADER_BYTES + outcomes.length);
+  const frame = FRAME_SCRATCH.take(HEADER_BYTES + outcomes.length);
   writeUint64(frame, 0, effects.index);
   writeUint64(frame, 8, effects.revision);
   writeUint64(frame, 16, effects.compactRevision + 1);
-  for (let at = 0; at < outcomes.length; at += 1) frame[HEADER_BYTES + at] = outcomeCode(outcomes[at]!);
-  const events = withBytes(effects.events, withChecksum(effects.writtenEvents, crc32(frame, before)));
-  const data = withBytes(effects.leases, events);
-  return withBytes(effects.auth, withBytes(effects.membership, withBytes(effects.alarms, data)));
+  for (let index = 0; index < outcomes.length; index += 1) frame[HEADER_BYTES + index] = outcomeCode(outcomes[index]!);
+  let hash = crc32(frame, before);
+  hash = chainChecksum(effects.writtenEvents, hash);
+  hash = chainBytes(effects.events, hash);
+  hash = chainBytes(effects.leases, hash);
+  hash = chainBytes(effects.alarms, hash);
+  hash = chainBytes(effects.membership, hash);
+  return chainBytes(effects.auth, hash);
 }
 
-function withBytes(bytes: Uint8Array, chained: number): number {
+function chainBytes(bytes: Uint8Array, chained: number): number {
   return bytes.length === 0 ? chained : crc32(bytes, chained);
 }
 
-/** Gives the result of `withBytes` without the bytes. A CRC is linear: crc32(bytes, seed) = crc32(bytes, 0) ^ ~crc32(as many zeros, ~seed). */
-function withChecksum(checksum: Checksum | undefined, chained: number): number {
+/** Computes the result of `chainBytes` from a checksum, without the bytes. This works because a CRC is linear: crc32(bytes, seed) = crc32(bytes, 0) ^ ~crc32(as many zeros, ~seed). */
+function chainChecksum(checksum: Checksum | undefined, chained: number): number {
   if (checksum === undefined) return chained;
   const zeros = new Uint8Array(Math.min(checksum.length, 64 * 1024));
   let inverted = ~chained >>> 0;
-  for (let left = checksum.length; left > 0; left -= zeros.length)
-    inverted = crc32(zeros.subarray(0, left), inverted);
+  for (let bytesLeft = checksum.length; bytesLeft > 0; bytesLeft -= zeros.length)
+    inverted = crc32(zeros.subarray(0, bytesLeft), inverted);
   return (~inverted ^ checksum.crc) >>> 0;
 }
 
-/** Members of different versions compare these numbers. Never reuse or change one. */
+/** Returns the number that stands for an outcome in the effect hash. Members of different versions compare these numbers, so never reuse or change one. */
 function outcomeCode(outcome: CommandOutcome): number {
   if (!outcome.ok) return errorCode(outcome.error);
   const { response } = outcome;

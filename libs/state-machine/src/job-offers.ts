@@ -1,12 +1,9 @@
 /**
- * Hands the ready jobs of a queue out to its workers, oldest first, so that no two of them try to take the same job.
+ * Distributes the ready jobs of a queue to its workers, oldest first, so that no two workers try to claim the same job.
  *
- * Workers that read the oldest jobs all get the same ones, and all takes but one fail. So they ask the leader, which leaves out the jobs
- * that it has just offered to others. An offer lasts until its worker asks again, and at most {@link OFFER_MS}.
+ * Workers that read the oldest jobs all get the same ones, and all claims but one fail. So they query the leader, which leaves out the jobs that it has just offered to others. An offer is a soft reservation: it lasts until its worker's next request, and at most {@link OFFER_TTL_MS}.
  *
- * Offers are only advice, and no part of the replicated state. A take is still the worker's own transaction, which compares the job's
- * key. So a new leader, a forgotten offer or a worker that doesn't ask can only make a take fail. A command that takes "the oldest job"
- * would save the question. But after a lost response, its worker wouldn't know which job to look for.
+ * Offers are only advisory, and not part of the replicated state. A claim is still the worker's own transaction, which compares the job's key. So a new leader, an evicted offer or a worker that doesn't query the leader can only make a claim fail. A command that claims "the oldest job" would save a round trip. But after a lost response, its worker wouldn't know which job it has got.
  */
 import { binaryString, bytesOfBinaryString, equalBytes, invariant, successorOf, utf8 } from "@quorate/base";
 import {
@@ -20,17 +17,14 @@ import {
 import type { StateMachine } from "./state-machine";
 import type { ReadCommand, ReadOutcome } from "./types";
 
-/** The jobs of a worker that dies between an offer and its takes wait so long. Takes need less, also in a busy cluster. */
+/** How long an offer lasts. If a worker dies before it claims its offered jobs, they wait this long. Claims need less time, even in a busy cluster. */
 export const OFFER_MS = 2000;
-/**
- * A search goes on where the last one of its queue has stopped, so that its cost doesn't grow with the number of workers. After this time
- * it begins at the front again, where an older job may have returned.
- */
+/** How often a search restarts at the front of its queue, where an older job may have become ready again. In between, a search continues where the last one stopped, so that its cost doesn't grow with the number of workers. */
 export const FRONT_MS = 100;
-/** Beyond this memory the oldest entries of a table are forgotten. */
+/** The memory limit of each table. Above it, the oldest entries are evicted. */
 const BYTES_MAX = { offers: 4 * 1024 * 1024, others: 512 * 1024 };
 /** The memory of an entry besides its name. */
-const ENTRY_BYTES = 160;
+const ENTRY_OVERHEAD_BYTES = 160;
 
 export interface JobRequest {
   readonly worker: string;
@@ -42,17 +36,17 @@ export interface JobRequest {
 export type OfferingStore = Pick<StateMachine, "read" | "mayReadAndWrite" | "position">;
 type RangeRead = Extract<ReadCommand, { readonly kind: "slice" }>;
 
-/** The offers of one answer. */
-interface Round {
+/** The offers that one response has made to a worker. */
+interface OfferRound {
   isOver: boolean;
   /** The key of its last job. */
   readonly lastKey: string | undefined;
 }
 
 interface Offer {
-  /** The revision of the job's key. A job that becomes ready again has another one. */
+  /** The mod revision of the job's key. A job that becomes ready again has a new one. */
   readonly revision: number;
-  round: Round;
+  round: OfferRound;
 }
 
 /** Where the last search in a queue has stopped. */
@@ -62,28 +56,28 @@ interface Cursor {
   readonly frontAt: number;
 }
 
-interface Found {
+interface SearchResult {
   readonly jobs: KeyValue[];
-  /** True if it has left out a job that is offered to another worker. */
+  /** True if the search has skipped a job that is offered to another worker. */
   readonly hasPassedOffer: boolean;
   readonly stoppedAt: Uint8Array;
 }
 
 export class JobOffers {
-  readonly #offers = new FadingTable<Offer>(BYTES_MAX.offers);
+  readonly #offers = new ExpiringMap<Offer>(BYTES_MAX.offers);
   /** The last round of each worker. */
-  readonly #rounds = new FadingTable<Round>(BYTES_MAX.others);
-  readonly #cursors = new FadingTable<Cursor>(BYTES_MAX.others);
+  readonly #rounds = new ExpiringMap<OfferRound>(BYTES_MAX.others);
+  readonly #cursors = new ExpiringMap<Cursor>(BYTES_MAX.others);
 
   /**
-   * Answers a range over the ready jobs of a queue with up to `limit` of them.
+   * Serves a range over the ready jobs of a queue, with up to `limit` of them.
    *
-   * @param now In milliseconds.
-   * @returns `undefined` if it is to be answered like any range. A caller who can't take jobs must not keep them from others.
+   * @param now The time in milliseconds.
+   * @returns `undefined` if the read must be served as an ordinary range. That includes callers who may not claim jobs, because they must not withhold jobs from others.
    */
   answer(
     read: RangeRead,
-    asked: JobRequest,
+    jobRequest: JobRequest,
     {
       store,
       budget,
@@ -95,29 +89,29 @@ export class JobOffers {
     for (const table of [this.#offers, this.#rounds, this.#cursors]) table.forgetUpTo(now);
     // The name includes the whole range, because a cursor must lie in the one for which the caller's permission was checked.
     const queue = `${request.key.length} ${binaryString(request.key)}${binaryString(request.rangeEnd!)}`;
-    const worker = `${queue} ${asked.worker}`;
-    const earlier = this.#rounds.get(worker);
-    if (earlier !== undefined) earlier.isOver = true;
-    // The worker has left jobs before the cursor, for example because its request was repeated.
-    if (earlier?.lastKey !== undefined && isReady(earlier.lastKey, read, store)) this.#cursors.delete(queue);
+    const worker = `${queue} ${jobRequest.worker}`;
+    const previousRound = this.#rounds.get(worker);
+    if (previousRound !== undefined) previousRound.isOver = true;
+    // The worker has not claimed all jobs of its last round, for example because its request was retried. They lie before the cursor, so the cursor is reset.
+    if (previousRound?.lastKey !== undefined && isReady(previousRound.lastKey, read, store)) this.#cursors.delete(queue);
     const response = { revision: store.position.revision, kvs: [], more: false, count: 0 };
-    if (asked.isLeaving) return { ok: true, kind: "range", response };
+    if (jobRequest.isLeaving) return { ok: true, kind: "range", response };
 
-    const search = (from: Uint8Array): Found =>
-      this.#search({ ...read, request: { ...request, key: from } }, asked, store, budget);
-    const cursor = asked.fromFront ? undefined : this.#cursors.get(queue);
-    let frontAt = cursor?.frontAt ?? -Infinity;
-    let found = now < frontAt + FRONT_MS ? search(bytesOfBinaryString(cursor!.key)) : undefined;
-    if (found === undefined || (found.jobs.length < request.limit && !isSpent(budget))) {
-      found = search(request.key);
-      frontAt = now;
+    const search = (from: Uint8Array): SearchResult =>
+      this.#search({ ...read, request: { ...request, key: from } }, jobRequest, store, budget);
+    const cursor = jobRequest.fromFront ? undefined : this.#cursors.get(queue);
+    let lastRescanAt = cursor?.frontAt ?? -Infinity;
+    let result = now < lastRescanAt + FRONT_MS ? search(bytesOfBinaryString(cursor!.key)) : undefined;
+    if (result === undefined || (result.jobs.length < request.limit && !isSpent(budget))) {
+      result = search(request.key);
+      lastRescanAt = now;
     }
-    this.#cursors.set(queue, { key: binaryString(found.stoppedAt), frontAt }, now, found.stoppedAt.length);
-    this.#beginRound(worker, found.jobs, now);
+    this.#cursors.set(queue, { key: binaryString(result.stoppedAt), frontAt: lastRescanAt }, now, result.stoppedAt.length);
+    this.#beginRound(worker, result.jobs, now);
     return {
       ok: true,
       kind: "range",
-      response: { ...response, kvs: found.jobs, more: found.hasPassedOffer },
+      response: { ...response, kvs: result.jobs, more: result.hasPassedOffer },
     };
   }
 
@@ -128,11 +122,11 @@ export class JobOffers {
     for (const job of jobs) this.#offer(job, round, now);
   }
 
-  #search(read: RangeRead, asked: JobRequest, store: OfferingStore, budget: RangeBudget): Found {
+  #search(read: RangeRead, jobRequest: JobRequest, store: OfferingStore, budget: RangeBudget): SearchResult {
     const { limit } = read.request;
-    const unwanted = utf8(asked.withoutValue);
+    const excludedValue = utf8(jobRequest.withoutValue);
     const jobs: KeyValue[] = [];
-    let hasPassedOffer = false;
+    let hasSkippedOffered = false;
     let from = read.request.key;
     for (let pageRows = limit; !isSpent(budget); pageRows *= 2) {
       // The rows end before the limit is exceeded, so the rest of the range isn't counted.
@@ -146,15 +140,15 @@ export class JobOffers {
       budget.bytes = page.bytes;
       budget.rows -= rows - page.rows;
       for (const job of outcome.response.kvs) {
-        if (this.#isOffered(job)) hasPassedOffer = true;
-        else if (unwanted.length === 0 || !equalBytes(job.value, unwanted)) jobs.push(job);
-        if (jobs.length === limit) return { jobs, hasPassedOffer, stoppedAt: successorOf(job.key) };
+        if (this.#isOffered(job)) hasSkippedOffered = true;
+        else if (excludedValue.length === 0 || !equalBytes(job.value, excludedValue)) jobs.push(job);
+        if (jobs.length === limit) return { jobs, hasPassedOffer: hasSkippedOffered, stoppedAt: successorOf(job.key) };
       }
       const last = outcome.response.kvs.at(-1);
       if (last !== undefined) from = successorOf(last.key);
       if (outcome.next === undefined) break;
     }
-    return { jobs, hasPassedOffer, stoppedAt: from };
+    return { jobs, hasPassedOffer: hasSkippedOffered, stoppedAt: from };
   }
 
   #isOffered({ key, modRevision }: KeyValue): boolean {
@@ -162,11 +156,11 @@ export class JobOffers {
     return offer?.revision === modRevision && !offer.round.isOver;
   }
 
-  /** A job that is offered again keeps its time. Otherwise a worker that asks and never takes could keep it from the others. */
-  #offer({ key, modRevision }: KeyValue, round: Round, now: number): void {
+  /** Records an offer. A job that is offered again keeps its expiry time. Otherwise a worker that polls and never claims could withhold it from the others. */
+  #offer({ key, modRevision }: KeyValue, round: OfferRound, now: number): void {
     const name = binaryString(key);
-    const earlier = this.#offers.get(name);
-    if (earlier?.revision === modRevision) earlier.round = round;
+    const existing = this.#offers.get(name);
+    if (existing?.revision === modRevision) existing.round = round;
     else this.#offers.set(name, { revision: modRevision, round }, now);
   }
 }
@@ -186,13 +180,13 @@ function isPlainPage(request: RangeRequest): boolean {
     !isSingleKey(request) &&
     request.sortOrder === "none" &&
     request.sortTarget === "key" &&
-    [revision, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision].every((one) => one === 0)
+    [revision, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision].every((value) => value === 0)
   );
 }
 
-/** Keeps each value for {@link OFFER_MS}, within a limit of memory. */
-class FadingTable<Value> {
-  /** The oldest come first. */
+/** A map whose entries expire after {@link OFFER_TTL_MS}, with a memory limit. */
+class ExpiringMap<Value> {
+  /** The entries, oldest first. */
   readonly #entries = new Map<
     string,
     { readonly value: Value; readonly until: number; readonly bytes: number }
@@ -207,7 +201,7 @@ class FadingTable<Value> {
 
   /** @param valueBytes The memory of the value, if that may be large. */
   set(name: string, value: Value, now: number, valueBytes = 0): void {
-    const bytes = ENTRY_BYTES + name.length + valueBytes;
+    const bytes = ENTRY_OVERHEAD_BYTES + name.length + valueBytes;
     this.delete(name);
     this.#bytes += bytes;
     this.#entries.set(name, { value, until: now + OFFER_MS, bytes });

@@ -19,11 +19,11 @@ const TAKES_REVISION: ReadonlySet<Command["kind"]> = new Set([
 /** The error for a command that may need a revision when the last one is used up. */
 export function lastRevisionRefusal(
   { kind }: Command,
-  at: { readonly revision: Revision; readonly clusterVersion: number },
+  state: { readonly revision: Revision; readonly clusterVersion: number },
 ): LastRevisionError | undefined {
   const isRefused =
-    at.revision >= LAST_REVISION &&
-    rulesAt(at.clusterVersion).stopsAtLastRevision &&
+    state.revision >= LAST_REVISION &&
+    rulesAt(state.clusterVersion).stopsAtLastRevision &&
     TAKES_REVISION.has(kind);
   return isRefused ? { code: "no-revision-left" } : undefined;
 }

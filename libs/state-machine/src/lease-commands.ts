@@ -19,7 +19,7 @@ export interface LeaseStore {
   readonly entry: CommittedEntry;
 }
 
-/** The checks have etcd's order, so that a grant with two faults gets the same error. */
+/** Grants a lease. The checks run in the same order as in etcd, so that a grant with two faults gets the same error. */
 export function grantLease(
   { session, leases, quotas, entry }: LeaseStore,
   request: LeaseGrantRequest,
@@ -54,8 +54,10 @@ export function expireLease(store: LeaseStore, { id, sequence, term }: LeaseExpi
   const expired = term === store.entry.term && record?.sequence === sequence;
   if (expired) deleteKeys(store, record);
   const revision = store.session.visibleRevision;
-  if (expired) store.leases.end(record, revision);
-  if (expired) store.quotas.leaseEnded(id);
+  if (expired) {
+    store.leases.end(record, revision);
+    store.quotas.leaseEnded(id);
+  }
   return { ok: true, response: { kind: "lease-expire", response: { revision, expired } } };
 }
 

@@ -10,8 +10,8 @@ import { keyOfName } from "@quorate/mvcc";
  *
  * So all leases are together, and the keys of each lease are together in key order.
  */
-const RECORD = 1;
-const ATTACHMENT = 2;
+const RECORD_TAG = 1;
+const ATTACHMENT_TAG = 2;
 const ID_BYTES = 8;
 const KEY_OFFSET = 1 + ID_BYTES;
 const RECORD_BYTES = 24;
@@ -21,16 +21,16 @@ export const LEASE_BYTES = KEY_OFFSET + RECORD_BYTES;
 export const ATTACHMENT_BYTES = KEY_OFFSET;
 
 /** The range of all lease records. */
-export const ALL_RECORDS = { from: Uint8Array.of(RECORD), to: Uint8Array.of(RECORD + 1) } as const;
+export const ALL_RECORDS = { from: Uint8Array.of(RECORD_TAG), to: Uint8Array.of(RECORD_TAG + 1) } as const;
 
 /** The range of all attached keys. */
 export const ALL_ATTACHMENTS = {
-  from: Uint8Array.of(ATTACHMENT),
-  to: Uint8Array.of(ATTACHMENT + 1),
+  from: Uint8Array.of(ATTACHMENT_TAG),
+  to: Uint8Array.of(ATTACHMENT_TAG + 1),
 } as const;
 
 export function recordKey(id: LeaseId): Uint8Array {
-  return rowKey(RECORD, id, 0);
+  return rowKey(RECORD_TAG, id, 0);
 }
 
 export function encodeRecord({ ttlSeconds, sequence, remainingSeconds }: LeaseRecord): Uint8Array {
@@ -51,13 +51,17 @@ export function recordOf(id: LeaseId, row: Uint8Array): LeaseRecord {
   };
 }
 
-/** @returns `undefined` if the row is an attached key. */
+/**
+ * Decodes a row of `lease` as a lease record. Returns `undefined` if the row is an attached key.
+ *
+ * @returns `undefined` if the row is an attached key.
+ */
 export function leaseInRow(key: Uint8Array, row: Uint8Array): LeaseRecord | undefined {
   return isRecordKey(key) ? recordOf(idOfRecordKey(key), row) : undefined;
 }
 
 export function isRecordKey(key: Uint8Array): boolean {
-  return key[0] === RECORD;
+  return key[0] === RECORD_TAG;
 }
 
 export function idOfRecordKey(key: Uint8Array): LeaseId {
@@ -74,10 +78,14 @@ export class AttachmentKeys {
   readonly #memory = new ScratchMemory();
 
   constructor(id: LeaseId) {
-    this.#prefix = rowKey(ATTACHMENT, id, 0);
+    this.#prefix = rowKey(ATTACHMENT_TAG, id, 0);
   }
 
-  /** @param name The user key as a binary string. */
+  /**
+   * Returns the row key for a user key, which is given as a binary string.
+   *
+   * @param name The user key as a binary string.
+   */
   of(name: string): Uint8Array {
     return keyOfName(name, this.#memory, this.#prefix);
   }
@@ -85,9 +93,9 @@ export class AttachmentKeys {
 
 /** The range of the attached keys of one lease. */
 export function attachmentsOf(id: LeaseId): { readonly from: Uint8Array; readonly to: Uint8Array } {
-  const from = rowKey(ATTACHMENT, id, 0);
+  const from = rowKey(ATTACHMENT_TAG, id, 0);
   const to = afterPrefix(from);
-  invariant(to !== undefined, "the tag of a row has a next one", { tag: ATTACHMENT });
+  invariant(to !== undefined, "the tag of a row has a next one", { tag: ATTACHMENT_TAG });
   return { from, to };
 }
 

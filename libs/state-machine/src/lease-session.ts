@@ -56,13 +56,13 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
 
   /** The attached keys in no particular order. They are read page by page. */
   *keysOf(id: LeaseId): Generator<Uint8Array, void, void> {
-    const moved = this.#attachments.get(id);
-    for (const page of this.#storedPagesOf(id))
-      yield* keysOfNames(page.filter((name) => moved?.has(name) !== true));
-    yield* keysOfNames(withMoved([], moved));
+    const attachmentChanges = this.#attachments.get(id);
+    for (const page of this.#storedKeyPages(id))
+      yield* keysOfNames(page.filter((name) => attachmentChanges?.has(name) !== true));
+    yield* keysOfNames(withAttachmentChanges([], attachmentChanges));
   }
 
-  #storedPagesOf(id: LeaseId): Iterable<readonly string[]> {
+  #storedKeyPages(id: LeaseId): Iterable<readonly string[]> {
     return this.#endedAttachments.has(id) ? [] : storedLeasePages(this.#view, id);
   }
 
@@ -72,14 +72,14 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
    * @returns The attached keys as binary strings, ascending. The caller must delete each page before it takes the next, and then call `end`.
    */
   *beginEnd(id: LeaseId): Generator<readonly string[], void, void> {
-    const moved = this.#attachments.get(id);
+    const attachmentChanges = this.#attachments.get(id);
     this.#attachments.delete(id);
     this.#ending = id;
-    for (const page of this.#storedPagesOf(id)) {
+    for (const page of this.#storedKeyPages(id)) {
       pushAll(this.#endedAttachments.getOrInsert(id, []), page);
-      yield withMoved(page, moved && takeUpTo(moved, page.at(-1)!));
+      yield withAttachmentChanges(page, attachmentChanges && takeUpTo(attachmentChanges, page.at(-1)!));
     }
-    if (moved !== undefined) yield withMoved([], moved);
+    if (attachmentChanges !== undefined) yield withAttachmentChanges([], attachmentChanges);
   }
 
   /** There must be no lease with this id. */
@@ -89,7 +89,11 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
     this.#changes.push({ kind: "granted", id, ttlSeconds, sequence });
   }
 
-  /** Its keys must already be deleted. @param expiredAt See {@link LeaseChange}. */
+  /**
+   * Ends a lease. Its keys must already be deleted.
+   *
+   * @param expiredAt See {@link LeaseChange}.
+   */
   end({ id, sequence }: LeaseRecord, expiredAt?: Revision): void {
     this.#ending = NO_LEASE;
     this.#set(id, undefined);
@@ -111,11 +115,11 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
     }
     const name = binaryString(key);
     if (from !== NO_LEASE) {
-      this.#attachmentsOf(from).set(name, false);
+      this.#attachmentChanges(from).set(name, false);
       this.#growth -= bytes;
     }
     if (to !== NO_LEASE) {
-      this.#attachmentsOf(to).set(name, true);
+      this.#attachmentChanges(to).set(name, true);
       this.#growth += bytes;
     }
   }
@@ -152,19 +156,19 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
     this.#changed.add(id);
   }
 
-  #attachmentsOf(id: LeaseId): Map<string, boolean> {
+  #attachmentChanges(id: LeaseId): Map<string, boolean> {
     return this.#attachments.getOrInsertComputed(id, () => new Map());
   }
 }
 
 /** Adds the keys that the batch attached to the lease (true) and removes the detached ones (false). Ascending. */
-function withMoved(
+function withAttachmentChanges(
   keys: readonly string[],
-  moved: ReadonlyMap<string, boolean> | undefined,
+  attachmentChanges: ReadonlyMap<string, boolean> | undefined,
 ): readonly string[] {
-  if (moved === undefined) return keys;
+  if (attachmentChanges === undefined) return keys;
   const names = new Set(keys);
-  for (const [name, attached] of moved) {
+  for (const [name, attached] of attachmentChanges) {
     if (attached) names.add(name);
     else names.delete(name);
   }
@@ -172,10 +176,10 @@ function withMoved(
   return [...names].sort((a, b) => (a < b ? -1 : 1));
 }
 
-/** Removes the keys up to `last` from `moved`, and returns them. */
-function takeUpTo(moved: Map<string, boolean>, last: string): ReadonlyMap<string, boolean> {
-  const taken = new Map([...moved].filter(([name]) => name <= last));
-  for (const name of taken.keys()) moved.delete(name);
+/** Removes the keys up to `last` from `attachmentChanges`, and returns them. */
+function takeUpTo(attachmentChanges: Map<string, boolean>, last: string): ReadonlyMap<string, boolean> {
+  const taken = new Map([...attachmentChanges].filter(([name]) => name <= last));
+  for (const name of taken.keys()) attachmentChanges.delete(name);
   return taken;
 }
 
@@ -185,12 +189,12 @@ const CHANGE_BYTES = 25;
 export function encodeLeaseChanges(changes: readonly LeaseChange[]): Uint8Array {
   if (changes.length === 0) return EMPTY_BYTES;
   const bytes = new Uint8Array(changes.length * CHANGE_BYTES);
-  for (const [at, change] of changes.entries()) {
-    const offset = at * CHANGE_BYTES;
+  for (const [index, change] of changes.entries()) {
+    const offset = index * CHANGE_BYTES;
     bytes[offset] = changeCode(change);
     writeLease(bytes, offset + 1, change.id);
     writeUint64(bytes, offset + 9, change.sequence);
-    writeUint64(bytes, offset + 17, amountOf(change));
+    writeUint64(bytes, offset + 17, secondsOfChange(change));
   }
   return bytes;
 }
@@ -209,7 +213,7 @@ function changeCode(change: LeaseChange): number {
   }
 }
 
-function amountOf(change: LeaseChange): number {
+function secondsOfChange(change: LeaseChange): number {
   switch (change.kind) {
     case "granted":
       return change.ttlSeconds;

@@ -14,8 +14,8 @@ export function storedLeases(view: StateView): LeaseRecord[] {
   return records;
 }
 
-/** Most leases have fewer keys. They are not worth a chunk of memory or a second scan. */
-const FEW_KEYS = 100;
+/** The number of keys up to which a lease counts as small, as most do. A small lease isn't worth an arena or a second scan. */
+const SMALL_LEASE_KEYS_MAX = 100;
 
 /** Keys of a lease that are read with one call. */
 const READ_KEYS_MAX = 1000;
@@ -37,8 +37,8 @@ export function fewLeaseKeys(view: StateView, id: LeaseId, bytesMax: number): Ui
   return keysOfNames(names);
 }
 
-/** A chunk of a scan takes about a millisecond. */
-const CHUNK = { keys: 250, bytes: 128 * 1024 };
+/** The limits of one chunk of a scan, which takes about a millisecond. */
+const CHUNK_LIMITS = { keys: 250, bytes: 128 * 1024 };
 
 /** Yields the keys of a lease in chunks, as they are at the time of this call. Must be closed. */
 export function scanLeaseKeys(view: StateView, id: LeaseId): Iterable<readonly Uint8Array[]> & Disposable {
@@ -46,11 +46,12 @@ export function scanLeaseKeys(view: StateView, id: LeaseId): Iterable<readonly U
   const rows = view.scan("lease", from, to, { keysOnly: true });
   return {
     *[Symbol.iterator]() {
-      let [chunk, bytes]: [Uint8Array[], number] = [[], 0];
+      let chunk: Uint8Array[] = [];
+      let bytes = 0;
       for (let row = rows.next(); row !== undefined; row = rows.next()) {
         chunk.push(row.key.subarray(from.length));
         bytes += row.key.length;
-        if (chunk.length < CHUNK.keys && bytes < CHUNK.bytes) continue;
+        if (chunk.length < CHUNK_LIMITS.keys && bytes < CHUNK_LIMITS.bytes) continue;
         yield chunk;
         chunk = [];
         bytes = 0;
@@ -62,11 +63,11 @@ export function scanLeaseKeys(view: StateView, id: LeaseId): Iterable<readonly U
 }
 
 export function keysOfNames(names: readonly string[]): Uint8Array[] {
-  const memory = names.length > FEW_KEYS ? new ByteArena() : OWN_MEMORY;
+  const memory = names.length > SMALL_LEASE_KEYS_MAX ? new ByteArena() : OWN_MEMORY;
   return names.map((name) => keyOfName(name, memory));
 }
 
-/** The same keys as binary strings in pages, none of which is empty. No scan stays open between two pages. */
+/** Yields the keys of a lease as binary strings, in non-empty pages. No scan stays open between two pages. */
 export function* storedLeasePages(view: StateView, id: LeaseId): Generator<readonly string[], void, void> {
   const { from: prefix, to } = attachmentsOf(id);
   const scan = { to, sharedBytes: prefix.length, keysOnly: true, rowsMax: READ_KEYS_MAX };
@@ -80,7 +81,7 @@ export function* storedLeasePages(view: StateView, id: LeaseId): Generator<reado
   }
 }
 
-/** One scan is the cheapest way to all keys of a small lease. */
+/** Reads the first page of a lease's keys with a plain scan, which is cheapest for a small lease. */
 function firstPage(
   view: StateView,
   prefix: Uint8Array,
@@ -88,7 +89,7 @@ function firstPage(
 ): Omit<NamedRows, "values"> {
   const names: string[] = [];
   using rows = view.scan("lease", prefix, to, { keysOnly: true });
-  for (let bytes = 0; names.length < FEW_KEYS && bytes < CHUNK.bytes;) {
+  for (let bytes = 0; names.length < SMALL_LEASE_KEYS_MAX && bytes < CHUNK_LIMITS.bytes;) {
     const row = rows.next();
     if (row === undefined) return { names, isLast: true };
     names.push(binaryString(row.key.subarray(prefix.length)));

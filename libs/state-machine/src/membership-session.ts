@@ -9,7 +9,7 @@ import { encodeMembership, storeMembership } from "./membership/membership-row";
 /** The membership during one apply batch. */
 export class MembershipSession {
   #membership: Membership;
-  #asked = false;
+  #hadCommand = false;
   #changed = false;
   #changedInEntry = false;
 
@@ -26,25 +26,30 @@ export class MembershipSession {
 
   /** The membership if the batch had a command about it, even a refused one. */
   get reported(): Membership | undefined {
-    return this.#asked ? this.#membership : undefined;
+    return this.#hadCommand ? this.#membership : undefined;
   }
 
   run(request: MembershipRequest): CommandOutcome {
-    this.#asked = true;
+    this.#hadCommand = true;
     const result = changeMembership(this.#membership, request, this.clusterVersionMax);
     if (!result.ok) return result;
-    if (result.membership !== this.#membership) this.#changed = this.#changedInEntry = true;
+    if (result.membership !== this.#membership) {
+      this.#changedInEntry = true;
+      this.#changed = true;
+    }
     this.#membership = result.membership;
     return { ok: true, response: { kind: "membership", response: { membership: result.membership } } };
   }
 
-  /** A client has written for the first time since a recovery. */
+  /** Records that a client has written for the first time since a recovery. */
   markUsed(): void {
     this.#membership = { ...this.#membership, isUnused: undefined };
-    this.#asked = this.#changed = this.#changedInEntry = true;
+    this.#changedInEntry = true;
+    this.#changed = true;
+    this.#hadCommand = true;
   }
 
-  /** The membership after the entry if the entry changed it, for the effect hash. It lacks the one field in which members may differ. */
+  /** Returns the encoded membership for the effect hash if the current entry has changed it. It lacks `jumpAbove`, the one field in which members may differ. */
   takeEffects(): Uint8Array {
     const changed = this.#changedInEntry;
     this.#changedInEntry = false;

@@ -27,24 +27,24 @@ import type { StateBatch, StateView } from "./columns";
  *   undo...     only while an entry is written in steps: see undo-log.ts
  */
 
-/** The format that this build writes, and the newest that it reads. A store keeps the rows that it has in an older one. */
+/** The format that this build writes, and the newest that it reads. Existing rows of an older format are not converted. */
 export const STATE_FORMAT = 4;
 
-/** Stands in the row "format" while an entry is written in steps. So builds that can't undo the steps refuse the store. */
+/** The value of the row "format" while an entry is written in steps. It makes builds that can't undo the steps refuse the store. */
 export const UNFINISHED_FORMAT = 1001;
 
-const FORMAT = utf8("format");
-const APPLIED = utf8("applied");
-const COMPACTION = utf8("compaction");
-const SIZE = utf8("size");
+const FORMAT_KEY = utf8("format");
+const APPLIED_KEY = utf8("applied");
+const COMPACTION_KEY = utf8("compaction");
+const SIZE_KEY = utf8("size");
 const SIZE_BYTES = 8;
 const APPLIED_BYTES = 36;
 const COMPACTION_HEADER_BYTES = 20;
-/** For the rows that each batch has. A batch copies them at once. */
-const ROWS = new ScratchMemory();
+/** Scratch memory for the rows that every batch writes. A batch copies them at once. */
+const ROW_SCRATCH = new ScratchMemory();
 
 /** The position of an empty store. */
-const FRESH: AppliedPosition = {
+const INITIAL_POSITION: AppliedPosition = {
   index: 0,
   term: 0,
   revision: 1 as Revision,
@@ -57,7 +57,7 @@ const FRESH: AppliedPosition = {
  * @throws {UnsupportedVersionError} This build doesn't know the format.
  */
 export function loadFormat(view: Pick<StateView, "get">, formatMax = STATE_FORMAT): number | undefined {
-  const row = view.get("meta", FORMAT);
+  const row = view.get("meta", FORMAT_KEY);
   if (row === undefined) return undefined;
   const format = readUint64(row, 0);
   if (format !== UNFINISHED_FORMAT) assertKnownFormat("the state", format, formatMax);
@@ -67,12 +67,12 @@ export function loadFormat(view: Pick<StateView, "get">, formatMax = STATE_FORMA
 export function storeFormat(batch: StateBatch, format: number): void {
   const row = new Uint8Array(8);
   writeUint64(row, 0, format);
-  batch.put("meta", FORMAT, row);
+  batch.put("meta", FORMAT_KEY, row);
 }
 
 export function loadPosition(view: Pick<StateView, "get">): AppliedPosition {
-  const row = view.get("meta", APPLIED);
-  if (row === undefined) return FRESH;
+  const row = view.get("meta", APPLIED_KEY);
+  if (row === undefined) return INITIAL_POSITION;
   invariant(row.length === APPLIED_BYTES, "the applied position has a fixed size", { length: row.length });
   return {
     index: readUint64(row, 0),
@@ -89,17 +89,17 @@ export function compactRevisionBytes(applied: Uint8Array): Uint8Array {
 }
 
 export function storePosition(batch: StateBatch, position: AppliedPosition): void {
-  const row = ROWS.take(APPLIED_BYTES);
+  const row = ROW_SCRATCH.take(APPLIED_BYTES);
   writeUint64(row, 0, position.index);
   writeUint64(row, 8, position.term);
   writeUint64(row, 16, position.revision);
   writeUint64(row, 24, position.compactRevision + 1);
   writeUint32(row, 32, position.effectHash);
-  batch.put("meta", APPLIED, row);
+  batch.put("meta", APPLIED_KEY, row);
 }
 
 export function loadStoredBytes(view: StateView): number {
-  const row = view.get("meta", SIZE);
+  const row = view.get("meta", SIZE_KEY);
   if (row === undefined) return 0;
   invariant(row.length === SIZE_BYTES, "the size of the store has a fixed size", { length: row.length });
   return readUint64(row, 0);
@@ -107,13 +107,13 @@ export function loadStoredBytes(view: StateView): number {
 
 export function storeStoredBytes(batch: StateBatch, bytes: number): void {
   invariant(bytes >= 0, "a store is never smaller than empty", { bytes });
-  const row = ROWS.take(SIZE_BYTES);
+  const row = ROW_SCRATCH.take(SIZE_BYTES);
   writeUint64(row, 0, bytes);
-  batch.put("meta", SIZE, row);
+  batch.put("meta", SIZE_KEY, row);
 }
 
 export function loadCompaction(view: StateView): CompactionProgress {
-  const row = view.get("meta", COMPACTION);
+  const row = view.get("meta", COMPACTION_KEY);
   if (row === undefined) return NO_COMPACTION;
   invariant(row.length >= COMPACTION_HEADER_BYTES, "the compaction mark is complete", { length: row.length });
   return {
@@ -130,5 +130,5 @@ export function storeCompaction(batch: StateBatch, progress: CompactionProgress)
   writeUint64(row, 8, progress.target + 1);
   writeUint32(row, 16, progress.finishedEvents);
   row.set(progress.row, COMPACTION_HEADER_BYTES);
-  batch.put("meta", COMPACTION, row);
+  batch.put("meta", COMPACTION_KEY, row);
 }

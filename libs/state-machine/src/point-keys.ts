@@ -1,7 +1,7 @@
 import { isSingleKey, type RequestOp, type TxnRequest } from "@quorate/mvcc";
 import type { Command, CommittedEntry } from "./types";
 
-/** Keys that are loaded together, unless one entry has more. A batch that ends early has loaded at most these in vain. */
+/** How many keys are prefetched together, unless one entry has more. A batch that ends early has loaded at most this many in vain. */
 const KEYS_MAX = 1000;
 
 /**
@@ -16,10 +16,10 @@ export function pointKeysOf(
 ): { readonly keys: readonly Uint8Array[]; readonly to: number } {
   const keys: Uint8Array[] = [];
   const end = Math.min(entries.length, from + KEYS_MAX);
-  for (let at = from; at < end; at += 1) {
+  for (let index = from; index < end; index += 1) {
     const { length } = keys;
-    for (const command of entries[at]!.commands) if (isOperation(command)) addOperation(keys, command);
-    if (keys.length > KEYS_MAX && at > from) return { keys: keys.slice(0, length), to: at };
+    for (const command of entries[index]!.commands) if (isOperation(command)) addOperation(keys, command);
+    if (keys.length > KEYS_MAX && index > from) return { keys: keys.slice(0, length), to: index };
   }
   return { keys, to: end };
 }

@@ -36,35 +36,35 @@ export interface CommandStore extends LeaseStore {
   readonly alarms: Alarms;
   readonly auth: Auth;
   readonly membership: MembershipSession;
-  /** At least the bytes of all keys and values that the session can read. */
+  /** Returns an upper bound for the bytes of all keys and values that the session can read. */
   readonly storedBytes: () => number;
   entry: CommittedEntry;
-  /** Set if somebody waits for the response. Whether a command fails must not depend on this. */
+  /** The response budget. It is set if a client waits for the response. Whether a command fails must not depend on it. */
   room: AnswerRoom | undefined;
   costs: Map<CommandOutcome, CommandCost> | undefined;
 }
 
-/** A row takes about as long as this many bytes. */
+/** The cost of one row, in bytes: processing a row takes about as long as processing this many bytes. */
 const ROW_COST = 256;
-/** Gateways estimate lower costs well enough from the request. */
+/** Costs up to this one are not reported, because gateways estimate them well enough from the request. */
 const UNREPORTED_COST_MAX = 16 * 1024;
 
-/** Runs a command, and measures its cost if somebody waits for the response. */
+/** Runs a command, and measures its cost if a client waits for the response. */
 export function runCommand(store: CommandStore, command: Command): CommandOutcome {
-  const { session, room } = store;
-  if (room === undefined) return run(store, command);
-  const before = costOf(session, room);
+  const { session, room: responseBudget } = store;
+  if (responseBudget === undefined) return run(store, command);
+  const before = costSoFar(session, responseBudget);
   session.keptValues = undefined;
   const outcome = run(store, command);
-  const bytes = costOf(session, room) - before;
+  const bytes = costSoFar(session, responseBudget) - before;
   const { keptValues } = store.session;
   if (bytes > UNREPORTED_COST_MAX || keptValues !== undefined)
     (store.costs ??= new Map()).set(outcome, { bytes, keptValues: keptValues ?? [] });
   return outcome;
 }
 
-function costOf({ cost }: WriteSession, room: AnswerRoom): number {
-  return ROW_COST * cost.rows + cost.bytes + room.askedBytes;
+function costSoFar({ cost }: WriteSession, responseBudget: AnswerRoom): number {
+  return ROW_COST * cost.rows + cost.bytes + responseBudget.askedBytes;
 }
 
 function run(store: CommandStore, command: Command): CommandOutcome {
@@ -74,26 +74,26 @@ function run(store: CommandStore, command: Command): CommandOutcome {
   if (command.kind === "apply-report")
     return { ok: true, response: { kind: "apply-report", response: { revision: store.session.revision } } };
   const { membership } = store.membership;
-  const at = { revision: store.session.revision, clusterVersion: membership.clusterVersion };
+  const state = { revision: store.session.revision, clusterVersion: membership.clusterVersion };
   const refusal =
     store.alarms.refusalOf(command, membership) ??
-    (store.auth.state.isEnabled ? refusalOfCommand(accessOf(store, command), command) : undefined) ??
-    lastRevisionRefusal(command, at);
+    (store.auth.state.isEnabled ? refusalOfCommand(toCallerAccess(store, command), command) : undefined) ??
+    lastRevisionRefusal(command, state);
   if (refusal !== undefined) return failed(refusal);
   store.session.begin();
-  const outcome = runBegun(store, command);
+  const outcome = runInSession(store, command);
   store.session.end();
   if (membership.isUnused === true && outcome.ok && isClientWrite(command)) store.membership.markUsed();
   return outcome;
 }
 
-function accessOf({ auth, leases }: CommandStore, { caller }: Command): CallerAccess {
+function toCallerAccess({ auth, leases }: CommandStore, { caller }: Command): CallerAccess {
   return { access: auth.access, caller, keysOfLease: (id) => leases.keysOf(id) };
 }
 
-type RevisedCommand = Exclude<Command, { kind: "membership" | "voided" | "apply-report" }>;
+type SessionCommand = Exclude<Command, { kind: "membership" | "voided" | "apply-report" }>;
 
-function runBegun(store: CommandStore, command: RevisedCommand): CommandOutcome {
+function runInSession(store: CommandStore, command: SessionCommand): CommandOutcome {
   const { session } = store;
   switch (command.kind) {
     case "put":
@@ -136,31 +136,31 @@ function runQuota({ session, quotas, auth }: CommandStore, command: QuotaCommand
   return { ok: true, response: { kind: "quota", response: { revision: session.revision, quota } } };
 }
 
-function runPut({ session, leases, quotas, room }: CommandStore, request: PutRequest): CommandOutcome {
+function runPut({ session, leases, quotas, room: responseBudget }: CommandStore, request: PutRequest): CommandOutcome {
   const error =
     checkPut(session.view, request, leases) ??
     (session.sizes && refusalOfPut(quotas.prefixes, session, request));
   if (error !== undefined) return failed(error);
   const response =
-    room !== undefined && request.prevKv
-      ? new Operations(session, room).put(request)
+    responseBudget !== undefined && request.prevKv
+      ? new Operations(session, responseBudget).put(request)
       : session.put(withoutPrevKv(request));
   return { ok: true, response: { kind: "put", response } };
 }
 
 function runDeleteRange(store: CommandStore, request: DeleteRangeRequest): CommandOutcome {
-  const { session, room } = store;
-  if (request.prevKv && isDeletionTooLarge(answerLimitsOf(store), request))
+  const { session, room: responseBudget } = store;
+  if (request.prevKv && isDeletionTooLarge(responseSizeLimits(store), request))
     return failed({ code: "answer-too-large" });
   const response =
-    room === undefined
+    responseBudget === undefined
       ? session.deleteRange(withoutPrevKv(request))
-      : new Operations(session, room).deleteRange(request);
+      : new Operations(session, responseBudget).deleteRange(request);
   return { ok: true, response: { kind: "delete-range", response } };
 }
 
 /** All members refuse a command whose response exceeds these limits. */
-function answerLimitsOf({ session, membership, storedBytes }: CommandStore): AnswerLimits {
+function responseSizeLimits({ session, membership, storedBytes }: CommandStore): AnswerLimits {
   const { limitsResponses } = rulesAt(membership.membership.clusterVersion);
   return {
     view: session.view,
@@ -178,7 +178,7 @@ function runWriteTxn(store: CommandStore, txn: TxnRequest): CommandOutcome {
     checkTxn(session.view, txn, path, session, leases) ??
     (session.sizes && refusalOfTxn(quotas.prefixes, session, txn, path));
   if (error !== undefined) return failed(error);
-  if (isTxnTooLarge(answerLimitsOf(store), txn, path)) return failed({ code: "answer-too-large" });
+  if (isTxnTooLarge(responseSizeLimits(store), txn, path)) return failed({ code: "answer-too-large" });
   session.beginTxn(txn, path);
   return { ok: true, response: { kind: "txn", response: runTxn(session, txn, path, store.room) } };
 }
@@ -187,16 +187,16 @@ function runMembership(
   { membership, session, alarms }: CommandStore,
   request: MembershipRequest,
 ): CommandOutcome {
-  const owedJump = owesJump(membership.membership);
+  const hadPendingJump = owesJump(membership.membership);
   const outcome = membership.run(request);
   const { change } = request;
   const jumpTo = (revision: number): void =>
     session.jumpTo(Math.min(Math.max(revision, session.revision + 1), LAST_REVISION) as Revision);
   if (outcome.ok && change.kind === "failover") jumpTo(revisionAfterOldFailover(session.revision, change));
-  if (outcome.ok && change.kind === "jump" && owedJump) jumpTo(change.revision);
+  if (outcome.ok && change.kind === "jump" && hadPendingJump) jumpTo(change.revision);
   if (outcome.ok && change.kind === "recover") {
     jumpTo(change.revision);
-    // An alarm about a lost member would stop writes for ever. Those that still hold are raised again.
+    // An alarm about a lost member would stop writes for ever. Alarms whose cause persists are raised again.
     for (const alarm of alarms.active) alarms.change({ action: "deactivate", ...alarm });
   }
   return outcome;

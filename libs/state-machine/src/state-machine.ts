@@ -86,7 +86,7 @@ import type { StateBatch, StateView } from "./columns";
 export interface StateMachineOptions {
   /** Maximum size of an event row. Default 64 KiB. A larger event gets its own row. */
   readonly eventRowBytesMax?: number;
-  /** The most memory for the current key-values. Default 32 MiB. */
+  /** The memory limit of the cache of current key-values. Default 32 MiB. */
   readonly cacheBytesMax?: number;
   /** Size of the store. By default it is read from the store. */
   readonly storedBytes?: number;
@@ -94,9 +94,9 @@ export interface StateMachineOptions {
   readonly clusterVersionMax?: number;
   /** For tests, because their values are small. Default: {@link VALUE_LAYOUT}. */
   readonly layout?: ValueLayout | undefined;
-  /** For tests, because their prefixes are small: the keys that one command counts for a quota. Equal on all members. */
+  /** How many keys one "count" command counts for a quota. Tests lower it, because their prefixes are small. It must be equal on all members. */
   readonly countedRows?: number;
-  /** Beyond this many deleted keys of a batch, deletions write their rows into it at once. Default: 1000. For tests. */
+  /** After how many deleted keys a batch switches to bulk deletion. Default: 1000. For tests. */
   readonly earlyWritesAfter?: number;
 }
 
@@ -118,7 +118,7 @@ const NOTHING_APPLIED = {
 export interface StateMachineDependencies {
   /** The current store. A batch of `apply` or `compactStep` must be visible here before the next call. */
   readonly view: StateView;
-  /** See `CountedViewOptions`. It must not influence the state. */
+  /** Is called for keys that are counted or created: see `CountedViewOptions`. It must not influence the state. */
   readonly sawKey?: (key: Uint8Array) => void;
 }
 
@@ -133,9 +133,9 @@ export class StateMachine {
   readonly simpleRevisions: SimpleRevisions;
   readonly #recorder: EventRecorder;
   readonly #cache: KeyValueCache;
-  readonly #cached: CachedView;
+  readonly #cachedView: CachedView;
   /** Commands and the reads of clients use this view. */
-  readonly #counted: CountedView;
+  readonly #countedView: CountedView;
   readonly #alarms: Alarms;
   readonly #auth: Auth;
   readonly #leaseJournal: LeaseJournal;
@@ -147,7 +147,7 @@ export class StateMachine {
   #membership: Membership;
   readonly #clusterVersionMax: number;
   readonly #layout: ValueLayout;
-  readonly #earlyWritesAfter: number;
+  readonly #bulkDeleteAfterKeys: number;
   /** The format that the store is marked with; `undefined`: none yet. */
   #format: number | undefined;
   readonly #readableBytes = (): number => this.#storedBytes + this.#recorder.length;
@@ -155,14 +155,14 @@ export class StateMachine {
   /** @throws {UnsupportedVersionError} A newer build wrote the store, or its cluster is at a newer version. */
   constructor(options: StateMachineOptions, dependencies: StateMachineDependencies) {
     this.#view = dependencies.view;
-    this.#earlyWritesAfter = options.earlyWritesAfter ?? 1000;
+    this.#bulkDeleteAfterKeys = options.earlyWritesAfter ?? 1000;
     this.#clusterVersionMax = options.clusterVersionMax ?? CLUSTER_VERSION_MAX;
     this.#countedRows = options.countedRows;
     this.#layout = options.layout ?? VALUE_LAYOUT;
     this.#format = loadFormat(this.#view);
     this.#cache = new KeyValueCache(options.cacheBytesMax ?? 32 << 20);
-    this.#cached = new CachedView(this.#view, this.#cache);
-    this.#counted = new CountedView(this.#cached, { sawKey: dependencies.sawKey });
+    this.#cachedView = new CachedView(this.#view, this.#cache);
+    this.#countedView = new CountedView(this.#cachedView, { sawKey: dependencies.sawKey });
     this.#position = loadPosition(this.#view);
     this.simpleRevisions = new SimpleRevisions(this.#position.revision);
     const rowBytesMax = options.eventRowBytesMax ?? EVENT_ROW_BYTES;
@@ -190,14 +190,14 @@ export class StateMachine {
     return this.#format === UNFINISHED_FORMAT;
   }
 
-  /** Its owner sets its limit, and tidies it when no slice is in use. `apply` tidies it too. */
+  /** The key-value cache. The owner sets its limit, and calls `reclaim` when no slice is in use. `apply` calls it too. */
   get cache(): Pick<KeyValueCache, "bytes" | "limit" | "tidy"> {
     return this.#cache;
   }
 
   /** The store with its cache and its counts. No scan may stay open while entries are applied. */
   get current(): ReturnType<CurrentStore> {
-    return { view: this.#counted, revision: this.#position.revision };
+    return { view: this.#countedView, revision: this.#position.revision };
   }
 
   /** True if this member has deleted no row that a read at `revision` needs, whatever the compact revision is. */
@@ -210,7 +210,7 @@ export class StateMachine {
     return this.#auth.state;
   }
 
-  /** The condition after the last filled batch. */
+  /** The store's size, alarms and auth status after the last filled batch. */
   get condition(): StoreCondition {
     const { state } = this.#auth;
     const { isCounting, reliefRevision } = this.#quotas;
@@ -226,7 +226,7 @@ export class StateMachine {
     return condition;
   }
 
-  /** They are read at the first use, because a state machine that only answers one range has no use for thousands of them. */
+  /** The quotas. They are loaded at the first use, because a state machine that only serves one range has no use for thousands of them. */
   get #quotas(): Quotas {
     return (this.#loadedQuotas ??= new Quotas(this.#view, this.#position.compactRevision, this.#countedRows));
   }
@@ -235,22 +235,22 @@ export class StateMachine {
    * Applies entries and fills `batch` with the changes and the new position. Entries at or before the current position are skipped
    * with empty outcomes, so a replay after a restart does no harm.
    *
-   * Events refer to the keys and large values of the requests, and hold copies of other values. Keys that are put are looked up many
+   * Events refer to the keys and large values of the requests, and hold copies of other values. The keys of many puts are looked up
    * with one call.
    *
    * @throws {UnsupportedVersionError} An entry raises the cluster version above the maximum of this build. Then `batch` must not be
    * written.
    */
   apply(entries: readonly CommittedEntry[], batch: StateBatch, options: ApplyOptions = {}): ApplyResult {
-    const { answered, answerBytesMax = Infinity, steps } = options;
+    const { answered: awaitedIndexes, answerBytesMax = Infinity, steps } = options;
     invariant(!this.isUnfinished, "the steps of an unfinished entry are undone before it is applied again");
-    const first = entries.findIndex((entry) => entry.index > this.#position.index);
-    if (first === -1) return { ...NOTHING_APPLIED, outcomes: entries.map(() => []) };
+    const firstNew = entries.findIndex((entry) => entry.index > this.#position.index);
+    if (firstNew === -1) return { ...NOTHING_APPLIED, outcomes: entries.map(() => []) };
 
     this.#cache.tidy();
     const leases = new LeaseSession(this.#view);
     const undoLog = new UndoLog(this.#view, batch);
-    const room = new AnswerRoom(answerBytesMax, options.unsentAnswerBytes);
+    const responseBudget = new AnswerRoom(answerBytesMax, options.unsentAnswerBytes);
     // The events of the running entry are those that steps have written, and those in the recorder from `eventsFrom` on.
     // An entry with steps is the last one of its batch, so `writtenEvents` is never reset.
     let writtenEvents: Checksum | undefined;
@@ -263,17 +263,17 @@ export class StateMachine {
       steps!.write();
     };
     const session = new WriteSession(this.#position, {
-      view: this.#counted,
+      view: this.#countedView,
       recorder: this.#recorder,
       attachments: leases,
-      early: { batch: undoLog, afterKeys: this.#earlyWritesAfter },
+      early: { batch: undoLog, afterKeys: this.#bulkDeleteAfterKeys },
       steps: steps && { bytesMax: steps.bytesMax, write: writeStep },
     });
     session.layout = this.#layout;
     const quotas = this.#quotas;
     if (quotas.prefixes.size > 0) session.sizes = quotas;
     const membership = new MembershipSession(this.#membership, this.#clusterVersionMax);
-    const outcomes: (readonly CommandOutcome[])[] = entries.slice(0, first).map(() => []);
+    const outcomes: (readonly CommandOutcome[])[] = entries.slice(0, firstNew).map(() => []);
     const effectHashes: number[] = [];
     const store: CommandStore = {
       session,
@@ -283,16 +283,16 @@ export class StateMachine {
       auth: this.#auth,
       quotas,
       storedBytes: this.#readableBytes,
-      entry: entries[first]!,
-      room,
+      entry: entries[firstNew]!,
+      room: responseBudget,
       costs: undefined,
     };
     let position = this.#position;
-    let prefetchedTo = first;
-    for (let at = first; at < entries.length; at += 1) {
-      const entry = entries[at]!;
-      if (at === prefetchedTo) {
-        const { keys, to } = pointKeysOf(entries, at);
+    let prefetchedTo = firstNew;
+    for (let entryOffset = firstNew; entryOffset < entries.length; entryOffset += 1) {
+      const entry = entries[entryOffset]!;
+      if (entryOffset === prefetchedTo) {
+        const { keys, to } = pointKeysOf(entries, entryOffset);
         session.prefetch(keys);
         prefetchedTo = to;
       }
@@ -305,7 +305,7 @@ export class StateMachine {
       const alarmsFrom = this.#alarms.changeCount;
       const { state: authBefore } = this.#auth;
       store.entry = entry;
-      store.room = answered?.has(entry.index) === false ? undefined : room;
+      store.room = awaitedIndexes?.has(entry.index) === false ? undefined : responseBudget;
       const entryOutcomes = entry.commands.map((command) => runCommand(store, command));
       outcomes.push(entryOutcomes);
       const { index, term } = entry;
@@ -324,7 +324,7 @@ export class StateMachine {
       });
       position = { index, term, revision, compactRevision, effectHash };
       effectHashes.push(effectHash);
-      if (isBatchFull(session, room, options)) break;
+      if (isBatchFull(session, responseBudget, options)) break;
     }
     this.#flushKeys(session, leases, batch);
     undoLog.finish();
@@ -349,8 +349,8 @@ export class StateMachine {
   #flushKeys(session: WriteSession, leases: LeaseSession, batch: StateBatch): void {
     this.#storedBytes += session.flush(batch) + leases.flush(batch);
     const { changedRows, removedSpans } = session;
-    this.#counted.changed(changedRows, removedSpans);
-    this.#cached.changed(changedRows, removedSpans);
+    this.#countedView.changed(changedRows, removedSpans);
+    this.#cachedView.changed(changedRows, removedSpans);
   }
 
   /** Puts the current position into `batch`, for a synced batch without other changes. */
@@ -360,17 +360,16 @@ export class StateMachine {
   }
 
   /**
-   * Answers from the store at the current position. The caller may keep the result, except that of a slice: its key-values lie
-   * in the cache, and are valid only until the next `apply` or `cache.tidy`.
+   * Serves a read from the store at the current position. The caller may keep the result, except that of a slice: its key-values lie in the cache, and are valid only until the next `apply` or `cache.reclaim`.
    *
-   * @param budget For slices and transactions, which reduce it. Default: unlimited.
+   * @param budget The read budget for slices and transactions, which reduce it. Default: unlimited.
    */
   read(command: ReadCommand, budget: RangeBudget = unlimited()): ReadOutcome {
     if (this.#auth.state.isEnabled) {
       const keysOfLease = (id: LeaseId): Iterable<Uint8Array> => new LeaseSession(this.#view).keysOf(id);
       const leases = (): readonly LeaseId[] => this.leases().map(({ id }) => id);
-      const by = { access: this.#auth.access, caller: command.caller, keysOfLease };
-      const refusal = refusalOfRead(by, command, leases);
+      const context = { access: this.#auth.access, caller: command.caller, keysOfLease };
+      const refusal = refusalOfRead(context, command, leases);
       if (refusal !== undefined) return { ok: false, error: refusal };
     }
     switch (command.kind) {
@@ -383,7 +382,7 @@ export class StateMachine {
       case "txn":
         return this.#readTxn(command.request, budget);
       case "leases": {
-        // In the order of grants. etcd lists the lease that ends first, which only a leader knows here.
+        // Leases are listed in the order of their grants. etcd lists them by expiry, which only a leader knows here.
         const ids = [...this.leases()].sort((a, b) => a.sequence - b.sequence).map(({ id }) => id);
         return { ok: true, kind: "leases", response: { revision: this.#position.revision, ids } };
       }
@@ -394,11 +393,11 @@ export class StateMachine {
       case "lease-access":
         return { ok: true, kind: "lease-access", response: { revision: this.#position.revision } };
       case "quotas": {
-        const by = { access: this.#auth.access, caller: command.caller };
+        const requester = { access: this.#auth.access, caller: command.caller };
         return {
           ok: true,
           kind: "quotas",
-          response: quotaPage(this.#quotas, command.request, by, this.#position),
+          response: quotaPage(this.#quotas, command.request, requester, this.#position),
         };
       }
       case "auth": {
@@ -448,11 +447,11 @@ export class StateMachine {
    * @param revision 0: the current one.
    */
   hashKv(revision: Revision): KeyValueHashStart {
-    const at = this.#position;
-    const error = checkHash(revision, at);
+    const position = this.#position;
+    const error = checkHash(revision, position);
     if (error !== undefined) return { ok: false, error };
-    const upTo = revision === 0 ? at.revision : revision;
-    return { ok: true, at, upTo, run: new KeyValueHash(this.#view, upTo, at.compactRevision) };
+    const upTo = revision === 0 ? position.revision : revision;
+    return { ok: true, at: position, upTo, run: new KeyValueHash(this.#view, upTo, position.compactRevision) };
   }
 
   /**
@@ -460,11 +459,11 @@ export class StateMachine {
    * covers exactly the rows that a read at `revision` needs.
    */
   hashState(revision: Revision): KeyValueHashStart {
-    const at = this.#position;
-    const error = checkHash(revision, at);
+    const position = this.#position;
+    const error = checkHash(revision, position);
     if (error !== undefined) return { ok: false, error };
-    const upTo = revision === 0 ? at.revision : revision;
-    return { ok: true, at, upTo, run: new KeyValueHash(this.#view, upTo, upTo) };
+    const upTo = revision === 0 ? position.revision : revision;
+    return { ok: true, at: position, upTo, run: new KeyValueHash(this.#view, upTo, upTo) };
   }
 
   /** Begins a hash over every row of this member. */
@@ -500,34 +499,34 @@ export class StateMachine {
     return this.#compaction.done < compactRevision;
   }
 
-  /** False while `countAhead` has something to do. */
+  /** True once all keys are counted, so that `countAhead` has nothing left to do. */
   get isCounted(): boolean {
-    return this.#counted.isCounted;
+    return this.#countedView.isCounted;
   }
 
   /** The number of all keys; `undefined` until `countAhead` has counted them. */
   get keyCount(): number | undefined {
-    return this.#counted.keyCount;
+    return this.#countedView.keyCount;
   }
 
-  /** The bytes of all keys and their current values; `undefined` like `keyCount`. */
+  /** The bytes of all keys and their current values; `undefined` until `countAhead` has counted them. */
   get liveBytes(): number | undefined {
-    return this.#counted.liveBytes;
+    return this.#countedView.liveBytes;
   }
 
   /** Reads about `readMax` uncounted keys, so that later commands needn't. */
   countAhead(readMax: number): void {
-    this.#counted.countAhead(readMax);
+    this.#countedView.countAhead(readMax);
   }
 
-  /** Reads a range for the member's own figures. It checks no permission. */
+  /** Reads a range for the member's own statistics. It checks no permission. */
   inspect(request: RangeRequest): RangeResponse {
-    return range(this.#counted, request, this.#position.revision, true);
+    return range(this.#countedView, request, this.#position.revision, true);
   }
 
   /** Begins to measure a prefix and its parts; see {@link prefixSizes}. */
   prefixSizes(prefix: Uint8Array, from: Uint8Array): Steps<PrefixSizes> {
-    return prefixSizes(this.#counted, prefix, from);
+    return prefixSizes(this.#countedView, prefix, from);
   }
 
   /** Marks the store with the newest format, in the first batch that may hold rows of it. */
@@ -544,18 +543,18 @@ export class StateMachine {
     const response =
       kind === "unread"
         ? unreadResponse(request, revision)
-        : range(this.#counted, request, revision, kind === "range");
+        : range(this.#countedView, request, revision, kind === "range");
     return { ok: true, kind: "range", response };
   }
 
   #slice(request: RangeRequest, budget: RangeBudget): ReadOutcome {
     const error = checkRange(request, this.#position);
     if (error !== undefined) return { ok: false, error };
-    const current = this.#position.revision;
+    const currentRevision = this.#position.revision;
     const read = this.isUnfinished ? sliceBeforeSteps : rangeSlice;
-    const slice = this.#cached.lend(() => read(this.#counted, request, current, budget));
+    const slice = this.#cachedView.lend(() => read(this.#countedView, request, currentRevision, budget));
     if (slice === undefined) {
-      const run = new SortedRange(request, { view: this.#counted, revisions: () => this.#position });
+      const run = new SortedRange(request, { view: this.#countedView, revisions: () => this.#position });
       return { ok: true, kind: "sorted-range", run };
     }
     if ("error" in slice) return { ok: false, error: slice.error };
@@ -570,18 +569,18 @@ export class StateMachine {
     const bytesMax = Math.max(budget.bytes, TXN_BYTES_MIN);
     if (Number.isFinite(budget.rows) && readsRanges(txn)) return this.#beginTxn(txn, budget, bytesMax);
     const { revision } = this.#position;
-    const path = choosePath(this.#counted, txn, revision);
-    const error = checkTxn(this.#counted, txn, path, this.#position, new LeaseSession(this.#view));
+    const path = choosePath(this.#countedView, txn, revision);
+    const error = checkTxn(this.#countedView, txn, path, this.#position, new LeaseSession(this.#view));
     if (error !== undefined) return { ok: false, error };
-    const room = new AnswerRoom(bytesMax);
-    const response = runTxn(readOnly(this.#counted, revision), txn, path, room);
-    budget.bytes -= room.askedBytes;
+    const responseBudget = new AnswerRoom(bytesMax);
+    const response = runTxn(readOnly(this.#countedView, revision), txn, path, responseBudget);
+    budget.bytes -= responseBudget.askedBytes;
     return { ok: true, kind: "txn", response };
   }
 
   #beginTxn(txn: TxnRequest, budget: RangeBudget, bytesMax: number): ReadOutcome {
     const run = new ReadTxn(txn, {
-      view: this.#counted,
+      view: this.#countedView,
       revisions: () => this.#position,
       answerBytesMax: bytesMax,
     });
@@ -592,14 +591,14 @@ export class StateMachine {
 }
 
 /** A batch ends when half of a limit of memory is used, so that the next entry usually needs no steps and leaves nothing unread. */
-function isBatchFull(session: WriteSession, room: AnswerRoom, { costMax, steps }: ApplyOptions): boolean {
+function isBatchFull(session: WriteSession, responseBudget: AnswerRoom, { costMax, steps }: ApplyOptions): boolean {
   const { rows, bytes } = session.cost;
   if (costMax !== undefined && (rows >= costMax.rows || bytes >= costMax.bytes)) return true;
   if (steps !== undefined && (session.hasSteps || session.unwrittenBytes > steps.bytesMax / 2)) return true;
-  return room.askedBytes > room.bytesMax / 2;
+  return responseBudget.askedBytes > responseBudget.bytesMax / 2;
 }
 
-/** Steps have written rows of later revisions, so even the revision `applied` is read as a past one. */
+/** Reads a slice while an entry is half written in steps. The steps have written rows of later revisions, so even the revision `applied` is read as a past one. */
 function sliceBeforeSteps(
   view: ReadView,
   request: RangeRequest,

@@ -21,8 +21,8 @@ export class StoreHash implements HashRun {
   }
 
   step(work: number): number | undefined {
-    let left = work;
-    while (left > 0) {
+    let workLeft = work;
+    while (workLeft > 0) {
       const column = this.#columns[this.#column];
       if (column === undefined) return this.#hash;
       const row = column.rows.next();
@@ -32,7 +32,7 @@ export class StoreHash implements HashRun {
         continue;
       }
       this.#hash = crc32c(row.value, crc32c(row.key, this.#hash));
-      left -= workOf(row);
+      workLeft -= workOf(row);
     }
     return undefined;
   }

@@ -80,7 +80,7 @@ export interface LeaseRevokeRequest {
   readonly id: LeaseId;
 }
 
-/** A leader found that a lease has expired. Void if another leader's term has begun or the id belongs to a new lease. */
+/** A leader has found that a lease has expired. The request has no effect if it is logged in another term, or if the id belongs to a new lease. */
 export interface LeaseExpireRequest {
   readonly id: LeaseId;
   /** Index of the entry that granted the expired lease. */
@@ -89,7 +89,7 @@ export interface LeaseExpireRequest {
   readonly term: number;
 }
 
-/** The remaining TTLs of some leases by the leader's clock. Void in an entry of another term, like an expiry. */
+/** The remaining TTLs of some leases by the leader's clock. Like an expiry, it has no effect in an entry of another term. */
 export interface LeaseCheckpointRequest {
   readonly term: number;
   readonly checkpoints: readonly LeaseCheckpoint[];
@@ -137,7 +137,7 @@ export interface LeaseGrantResponse {
 
 export interface LeaseExpireResponse {
   readonly revision: Revision;
-  /** False if the request was void. */
+  /** False if the request had no effect. */
   readonly expired: boolean;
 }
 
@@ -184,7 +184,7 @@ export interface AnswerTooLargeError {
 }
 
 /**
- * Alarm "no-space" refuses commands that may add data. Alarm "corrupt" refuses all changes, unless a majority of sound members is
+ * Alarm "no-space" refuses commands that may add data. Alarm "corrupt" refuses all changes, unless a majority of healthy members is
  * left besides those that it names.
  */
 export type AlarmError = { readonly code: "no-space" } | { readonly code: "corrupt-cluster" };
@@ -196,11 +196,11 @@ export type CommandOutcome =
 export interface ApplyOptions {
   /** The batch ends after the entry with which it reaches one of these. Default: it takes all entries. */
   readonly costMax?: Readonly<BatchCost>;
-  /** The indexes of the entries whose responses somebody waits for. The outcomes of others hold no key-values. Default: all. */
+  /** The indexes of the entries for whose responses a client waits. The outcomes of other entries have no key-values. Default: all entries. */
   readonly answered?: ReadonlySet<number>;
   /** The bytes of key-values that the batch reads for its responses. Further ones are left unread. Default: no limit. */
   readonly answerBytesMax?: number | undefined;
-  /** The bytes of key-values that answers of earlier batches still hold. Many of them leave less room for this batch. */
+  /** The bytes of key-values in unsent responses of earlier batches. A high number reduces this batch's response budget. */
   readonly unsentAnswerBytes?: number | undefined;
   /** Lets the changes of a large entry be written in steps. Members may differ, because steps change no effect. */
   readonly steps?: ApplySteps | undefined;
@@ -213,9 +213,9 @@ export interface ApplySteps {
   readonly write: () => void;
 }
 
-/** What a command has made the store do. */
+/** The work that a command has caused in the store. */
 export interface CommandCost {
-  /** The bytes that it has read, written or asked for in its response, and a fixed amount for each row. */
+  /** The bytes that the command has read, written or requested for its response, plus a fixed amount for each row. */
   readonly bytes: number;
   readonly keptValues: readonly KeptValue[];
 }
@@ -223,11 +223,11 @@ export interface CommandCost {
 export interface ApplyResult {
   /** One list per entry that the batch has taken, one outcome per command, in order. */
   readonly outcomes: readonly (readonly CommandOutcome[])[];
-  /** The costs of those answered commands that have cost much, or have written values that their requests lack. */
+  /** The costs of awaited commands that were expensive, or that have rewritten values with `ignore_value`. */
   readonly costs: ReadonlyMap<CommandOutcome, CommandCost> | undefined;
   /** True if the batch was written in steps. Then `events` and `supersededRows` must not be used. */
   readonly hasSteps: boolean;
-  /** All changes of the batch, ordered by (main, sub). Those of a large deletion are decoded at each access. */
+  /** All changes of the batch, ordered by (main, sub). Those of a bulk deletion are decoded at each access. */
   readonly events: readonly Event[];
   /** See `WriteSession.supersededRows`. */
   readonly supersededRows: readonly (Uint8Array | undefined)[];
@@ -253,7 +253,7 @@ export interface AppliedPosition {
   readonly effectHash: number;
 }
 
-/** Facts about the store besides its content. */
+/** The status of the store: its size, alarms, authentication and quota work. */
 export interface StoreCondition {
   /**
    * Bytes of all keys and values, which the quota limits. Members differ, because each cuts event rows and compacts physically in
@@ -264,11 +264,11 @@ export interface StoreCondition {
   readonly alarms: readonly Alarm[];
   /** Users must log in. Equal on every member at the same index. */
   readonly isAuthEnabled: boolean;
-  /** See `authVersionOf`. */
+  /** A number that grows with every change of the auth state: see `authVersionOf`. */
   readonly authVersion: number;
   /** Set while the keys of a prefix with a quota are not all counted. The leader must propose "count" commands. */
   readonly isCountingQuotas?: true;
-  /** Set while a prefix is short of room for its history: a compaction up to this revision gives it room. */
+  /** Set while a prefix is close to its history limit: a compaction up to this revision frees enough of its history. */
   readonly reliefRevision?: Revision;
 }
 
@@ -300,7 +300,7 @@ export type ReadOfKind =
 export interface AuthResponse {
   readonly revision: Revision;
   readonly state: AuthState;
-  /** The sum of `liveDigestOf` over all quotas. */
+  /** The sum of `liveQuotaDigest` over all quotas. */
   readonly quotaDigest: number;
 }
 
@@ -329,7 +329,7 @@ export type ReadOutcome =
   | { readonly ok: true; readonly kind: "auth"; readonly response: AuthResponse }
   | { readonly ok: false; readonly error: StateError | RangeTooLargeError };
 
-/** A hash that has begun. */
+/** The result of starting a hash: the running computation, or an error. */
 export type KeyValueHashStart =
   | {
       readonly ok: true;

@@ -9,7 +9,7 @@
  * entry is applied again from its beginning. The first step also sets the store's format to `UNFINISHED_FORMAT`, so that a build that can't
  * undo steps refuses the store.
  *
- * The other way is to continue the entry after a crash where it stopped. Then other code would have to know positions inside an entry.
+ * The alternative is to continue the entry after a crash where it stopped. Then other code would have to know positions inside an entry.
  * After the undo, the state is that between two entries, as after any other crash.
  *
  * An undo row:
@@ -23,15 +23,15 @@ import { ByteReader, ByteWriter } from "@quorate/mvcc";
 import type { StateBatch, StateColumn, StateView } from "./columns";
 import { loadFormat, storeFormat, UNFINISHED_FORMAT } from "./meta-rows";
 
-const UNDO = utf8("undo");
-const AFTER_UNDO = utf8("undp");
+const UNDO_PREFIX = utf8("undo");
+const UNDO_PREFIX_END = utf8("undp");
 /** Undo rows name a column by its position here. */
 const COLUMNS: readonly StateColumn[] = ["meta", "lease", "latest", "history", "event"];
 /** Applying entries only adds rows to these columns, so there are no former values to look up. */
-const ONLY_ADDED: ReadonlySet<StateColumn> = new Set(["history", "event"]);
+const APPEND_ONLY_COLUMNS: ReadonlySet<StateColumn> = new Set(["history", "event"]);
 const LOOKUPS_MAX = 1000;
 
-/** A batch that notes which rows it changes, so that it can be written as a step that can be undone. */
+/** A write batch that records which rows it changes, so that it can be written as a step that can be undone. */
 export class UndoLog implements StateBatch {
   /** The keys since the last step, each with its length. */
   readonly #keys = new Map<StateColumn, ByteWriter>();
@@ -43,12 +43,12 @@ export class UndoLog implements StateBatch {
   ) {}
 
   put(column: StateColumn, key: Uint8Array, value: Uint8Array): void {
-    this.#note(column, key);
+    this.#recordKey(column, key);
     this.batch.put(column, key, value);
   }
 
   del(column: StateColumn, key: Uint8Array): void {
-    this.#note(column, key);
+    this.#recordKey(column, key);
     this.batch.del(column, key);
   }
 
@@ -56,8 +56,8 @@ export class UndoLog implements StateBatch {
   endStep(): void {
     if (this.#steps === 0) storeFormat(this, UNFINISHED_FORMAT);
     const row = new ByteWriter();
-    for (const [column, noted] of this.#keys) {
-      const reader = new ByteReader(noted.view(0, noted.length));
+    for (const [column, changedKeys] of this.#keys) {
+      const reader = new ByteReader(changedKeys.view(0, changedKeys.length));
       while (!reader.atEnd) {
         const keys: Uint8Array[] = [];
         while (!reader.atEnd && keys.length < LOOKUPS_MAX) keys.push(reader.raw(reader.varint()));
@@ -74,16 +74,16 @@ export class UndoLog implements StateBatch {
     for (let step = 0; step < this.#steps; step += 1) this.batch.del("meta", undoKey(step));
   }
 
-  #note(column: StateColumn, key: Uint8Array): void {
+  #recordKey(column: StateColumn, key: Uint8Array): void {
     const keys = this.#keys.getOrInsertComputed(column, () => new ByteWriter());
     keys.varint(key.length);
     keys.raw(key);
   }
 
   #addFormerRows(row: ByteWriter, column: StateColumn, keys: readonly Uint8Array[]): void {
-    const values = ONLY_ADDED.has(column) ? [] : this.view.getMany(column, keys);
-    for (const [at, key] of keys.entries()) {
-      const value = values[at];
+    const values = APPEND_ONLY_COLUMNS.has(column) ? [] : this.view.getMany(column, keys);
+    for (const [index, key] of keys.entries()) {
+      const value = values[index];
       row.byte(COLUMNS.indexOf(column));
       row.varint(key.length);
       row.raw(key);
@@ -93,14 +93,14 @@ export class UndoLog implements StateBatch {
   }
 }
 
-/** True if the store has steps of an entry that is not applied whole. */
+/** True if the store has steps of an entry that is only partly applied. */
 export function isUnfinished(view: StateView): boolean {
   return loadFormat(view, Infinity) === UNFINISHED_FORMAT;
 }
 
-/** Fills `batch` with the changes that undo the last step of an unfinished store. Undoing the first step removes the mark. */
+/** Fills `batch` with the changes that undo the last step of an unfinished store. Undoing the first step also restores the store's format. */
 export function undoLastStep(view: StateView, batch: StateBatch): void {
-  using rows = view.scan("meta", UNDO, AFTER_UNDO, { reverse: true, expect: 1 });
+  using rows = view.scan("meta", UNDO_PREFIX, UNDO_PREFIX_END, { reverse: true, expect: 1 });
   const row = rows.next();
   invariant(row !== undefined, "an unfinished store has an undo row");
   for (const reader = new ByteReader(row.value); !reader.atEnd;) {
@@ -114,8 +114,8 @@ export function undoLastStep(view: StateView, batch: StateBatch): void {
 }
 
 function undoKey(step: number): Uint8Array {
-  const key = new Uint8Array(UNDO.length + 4);
-  key.set(UNDO);
-  writeUint32(key, UNDO.length, step);
+  const key = new Uint8Array(UNDO_PREFIX.length + 4);
+  key.set(UNDO_PREFIX);
+  writeUint32(key, UNDO_PREFIX.length, step);
   return key;
 }

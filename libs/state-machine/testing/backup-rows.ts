@@ -11,30 +11,34 @@ import {
 
 /** The rows of a full backup. */
 export function fullRows(view: StateView): RestoredRows[] {
-  return FULL_BACKUP_COLUMNS.map((column) => rowsOf(view, column, () => true));
+  return FULL_BACKUP_COLUMNS.map((column) => readRows(view, column, () => true));
 }
 
-/** The rows of an incremental backup since revision `since`. @param changedLeases Stand in place of all leases. */
+/**
+ * Returns the rows of an incremental backup since revision `since`.
+ *
+ * @param changedLeases If given, these rows replace the column `lease`.
+ */
 export function incrementRows(view: StateView, since: number, changedLeases?: RestoredRows): RestoredRows[] {
   const isLater = (key: Uint8Array, value: Uint8Array): boolean =>
     changesAfter(key, value, since as Revision).length > 0;
   return INCREMENTAL_BACKUP_COLUMNS.map(
     (column) =>
       (column === "lease" ? changedLeases : undefined) ??
-      rowsOf(view, column, COLUMN_USES[column].inIncrementalBackups === "all" ? () => true : isLater),
+      readRows(view, column, COLUMN_USES[column].inIncrementalBackups === "all" ? () => true : isLater),
   );
 }
 
-function rowsOf(
+function readRows(
   view: StateView,
   column: StateColumn,
-  isWanted: (key: Uint8Array, value: Uint8Array) => boolean,
+  matches: (key: Uint8Array, value: Uint8Array) => boolean,
 ): RestoredRows {
   const keys: Uint8Array[] = [];
   const values: Uint8Array[] = [];
   using rows = view.scan(column, EMPTY_BYTES, undefined);
   for (let row = rows.next(); row !== undefined; row = rows.next()) {
-    if (!isWanted(row.key, row.value)) continue;
+    if (!matches(row.key, row.value)) continue;
     keys.push(copyOf(row.key));
     values.push(copyOf(row.value));
   }

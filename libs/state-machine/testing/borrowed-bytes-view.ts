@@ -7,7 +7,7 @@ const POISON = 0xee;
 /** A view that overwrites returned bytes at the next call, as the contract allows. It counts open iterators. */
 export class BorrowedBytesView implements StateView {
   readonly #view: StateView;
-  #lent: (Uint8Array | undefined)[] = [];
+  #borrowedRows: (Uint8Array | undefined)[] = [];
   openIterators = 0;
   lookups = 0;
 
@@ -20,10 +20,10 @@ export class BorrowedBytesView implements StateView {
   }
 
   getMany(column: StateColumn, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
-    this.#takeBack();
+    this.#poisonBorrowedRows();
     this.lookups += 1;
-    this.#lent = this.#view.getMany(column, keys).map((row) => row && copyOf(row));
-    return this.#lent;
+    this.#borrowedRows = this.#view.getMany(column, keys).map((row) => row && copyOf(row));
+    return this.#borrowedRows;
   }
 
   scan(
@@ -32,13 +32,13 @@ export class BorrowedBytesView implements StateView {
     to: Uint8Array | undefined,
     options?: ScanOptions,
   ): RowIterator {
-    this.#takeBack();
+    this.#poisonBorrowedRows();
     this.openIterators += 1;
     const rows = this.#view.scan(column, from, to, options);
     let open = true;
     return {
       next: () => {
-        this.#takeBack();
+        this.#poisonBorrowedRows();
         return rows.next();
       },
       seek: (key) => rows.seek(key),
@@ -50,8 +50,8 @@ export class BorrowedBytesView implements StateView {
     };
   }
 
-  #takeBack(): void {
-    for (const row of this.#lent) row?.fill(POISON);
-    this.#lent = [];
+  #poisonBorrowedRows(): void {
+    for (const row of this.#borrowedRows) row?.fill(POISON);
+    this.#borrowedRows = [];
   }
 }

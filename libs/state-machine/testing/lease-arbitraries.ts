@@ -4,7 +4,7 @@ import type { Command } from "../src/types";
 import type { NaiveState } from "./naive-state";
 
 /** The ids that puts use, and one that no put uses. */
-const id = fc.constantFrom(7n, 7n, -1n, -1n, 8n).map((of) => of as LeaseId);
+const id = fc.constantFrom(7n, 7n, -1n, -1n, 8n).map((value) => value as LeaseId);
 /** Stands for the current sequence of the lease. Other numbers are wrong, or right by chance. */
 const CURRENT = -1;
 const sequence = fc.oneof({ weight: 4, arbitrary: fc.constant(CURRENT) }, fc.integer({ min: 1, max: 20 }));
@@ -22,7 +22,7 @@ export const leaseCommands: fc.Arbitrary<Command> = fc.oneof(
       .constant(0n as LeaseId)
       .map((none): Command => ({ kind: "lease-grant", request: { id: none, ttlSeconds: 5 } })),
   },
-  { weight: 2, arbitrary: id.map((of): Command => ({ kind: "lease-revoke", request: { id: of } })) },
+  { weight: 2, arbitrary: id.map((leaseId): Command => ({ kind: "lease-revoke", request: { id: leaseId } })) },
   {
     weight: 3,
     arbitrary: fc
@@ -44,16 +44,16 @@ export const leaseCommands: fc.Arbitrary<Command> = fc.oneof(
 
 /** The same commands with the sequences of the leases in `model`. */
 export function resolveSequences(lists: readonly (readonly Command[])[], model: NaiveState): Command[][] {
-  const current = <T extends { readonly id: LeaseId; readonly sequence: number }>(of: T): T =>
-    of.sequence === CURRENT ? { ...of, sequence: model.sequenceOf(of.id) } : of;
+  const resolve = <T extends { readonly id: LeaseId; readonly sequence: number }>(request: T): T =>
+    request.sequence === CURRENT ? { ...request, sequence: model.sequenceOf(request.id) } : request;
   return lists.map((list) =>
     list.map((command) => {
       switch (command.kind) {
         case "lease-expire":
-          return { ...command, request: current(command.request) };
+          return { ...command, request: resolve(command.request) };
         case "lease-checkpoint": {
           const { request } = command;
-          return { ...command, request: { ...request, checkpoints: request.checkpoints.map(current) } };
+          return { ...command, request: { ...request, checkpoints: request.checkpoints.map(resolve) } };
         }
         default:
           return command;

@@ -16,7 +16,7 @@ import type {
 const EVERYTHING = rangeRequest(Uint8Array.of(0), Uint8Array.of(0));
 
 /**
- * A simple model of the state machine. Leases are a list, and the keys of a lease are found by a look at every key. Ending a lease
+ * A simple model of the state machine. Leases are a list, and the keys of a lease are found by checking every key. Ending a lease
  * is a transaction of deletes.
  */
 export class NaiveState {
@@ -102,7 +102,7 @@ export class NaiveState {
       return { ok: false, error: { code: "corrupt-cluster" } };
     }
     const isFull = this.#alarms.some(({ type }) => type === "no-space");
-    if (isFull && (command.kind === "lease-grant" || holdsPut(command))) {
+    if (isFull && (command.kind === "lease-grant" || containsPut(command))) {
       return { ok: false, error: { code: "no-space" } };
     }
     switch (command.kind) {
@@ -171,9 +171,9 @@ export class NaiveState {
 
   #changeAlarm({ action, type, memberId }: AlarmRequest): Alarm[] {
     if (type === undefined) return [];
-    const found = this.#alarms.filter((alarm) => alarm.type === type && alarm.memberId === memberId);
-    this.#alarms = this.#alarms.filter((alarm) => !found.includes(alarm));
-    if (action === "deactivate") return found;
+    const matching = this.#alarms.filter((alarm) => alarm.type === type && alarm.memberId === memberId);
+    this.#alarms = this.#alarms.filter((alarm) => !matching.includes(alarm));
+    if (action === "deactivate") return matching;
     this.#alarms.push({ type, memberId });
     return [{ type, memberId }];
   }
@@ -200,10 +200,10 @@ export class NaiveState {
   }
 }
 
-function holdsPut(command: Pick<Command, "kind" | "request">): boolean {
+function containsPut(command: Pick<Command, "kind" | "request">): boolean {
   if (command.kind !== "txn") return command.kind === "put";
   const { success, failure } = command.request as TxnRequest;
-  return [...success, ...failure].some((op) => op.kind !== "none" && holdsPut(op as Command));
+  return [...success, ...failure].some((op) => op.kind !== "none" && containsPut(op as Command));
 }
 
 function unsigned(id: LeaseId): bigint {

@@ -29,17 +29,21 @@ export class StateFixture {
     return result;
   }
 
-  /** Applies an entry in steps of `bytesMax`. @param written Called after each step. If it throws, the entry stays unfinished. */
+  /**
+   * Applies an entry in steps of `bytesMax`.
+   *
+   * @param onStepWritten Is called after each step. If it throws, the entry stays unfinished.
+   */
   applyInSteps(
     entry: CommittedEntry,
     bytesMax: number,
-    written: () => void,
+    onStepWritten: () => void,
     options?: ApplyOptions,
   ): ApplyResult {
     const batch = this.store.batch();
     const write = (): void => {
       batch.write({ sync: false });
-      written();
+      onStepWritten();
     };
     const result = this.machine.apply([entry], batch, { ...options, steps: { bytesMax, write } });
     batch.write({ sync: false });
@@ -56,10 +60,10 @@ export class StateFixture {
     const batch = this.store.batch();
     // A compaction must look for the separate values, which the layout for writing them doesn't expect.
     if (this.#format === 2) this.restart({ layout: layoutOf(3, this.#inlineBytesMax) });
-    const more = this.machine.compactStep(batch, budget);
+    const hasMoreSteps = this.machine.compactStep(batch, budget);
     batch.write({ sync: false });
     if (this.#format === 2) this.restart();
-    return more;
+    return hasMoreSteps;
   }
 
   compactFully(): void {
@@ -95,15 +99,15 @@ export class StateFixture {
   /** All rows of a column, in hex. */
   rows(column: StateColumn): [key: string, value: string][] {
     const rows = this.store.scan(column, new Uint8Array(0), undefined);
-    const found: [string, string][] = [];
+    const hexRows: [string, string][] = [];
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
-      found.push([Buffer.from(row.key).toString("hex"), Buffer.from(row.value).toString("hex")]);
+      hexRows.push([Buffer.from(row.key).toString("hex"), Buffer.from(row.value).toString("hex")]);
     }
     rows[Symbol.dispose]();
-    return found;
+    return hexRows;
   }
 
-  /** The product only reads that format, so the rows that it has just written are converted. */
+  /** Converts newly written rows to state format 2, which the product can read but no longer writes. */
   #keepFormat2(): void {
     if (this.#format !== 2) return;
     const batch = this.store.batch();

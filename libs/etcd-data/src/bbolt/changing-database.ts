@@ -5,18 +5,16 @@ import { DatabaseReader } from "./database-reader";
 import { readMeta } from "./meta-page";
 import { META_BYTES, PAGE_HEADER_BYTES } from "./page-layout";
 
-/** etcd has committed since the reader was opened. */
-class CommittedMeanwhile extends Error {}
+/** Thrown by a read if etcd has committed a transaction since the reader was opened. */
+class ConcurrentCommitError extends Error {}
 
 /**
- * A database that a running etcd may change, read without a lock.
+ * Reads, without a lock, a bbolt database that a running etcd may change.
  *
- * bbolt never changes a page of its newest transaction, and the next transaction doesn't either. So a page belongs to the transaction at
- * which reading began if the meta pages are still the same after it was read. A defragmentation or a leader's snapshot replaces the whole
- * file, and the open one stays as it was.
+ * bbolt is copy-on-write: neither the newest transaction nor the next one overwrites a page of the newest. So if the meta pages are unchanged after a page was read, that page belongs to the transaction at which reading began. A defragmentation or a leader's snapshot replaces the whole file, and leaves the open one as it was.
  */
 export class ChangingDatabase implements Disposable {
-  #open:
+  #current:
     { readonly file: InputFile; readonly reader: DatabaseReader; readonly isSame: () => boolean } | undefined;
 
   constructor(readonly path: string) {}
@@ -30,38 +28,38 @@ export class ChangingDatabase implements Disposable {
   read<T>(use: (reader: DatabaseReader) => T): T {
     for (;;) {
       try {
-        return use(this.#newest());
+        return use(this.#latestReader());
       } catch (error) {
-        if (!(error instanceof CommittedMeanwhile)) throw error;
+        if (!(error instanceof ConcurrentCommitError)) throw error;
       }
     }
   }
 
   [Symbol.dispose](): void {
-    this.#open?.file[Symbol.dispose]();
-    this.#open = undefined;
+    this.#current?.file[Symbol.dispose]();
+    this.#current = undefined;
   }
 
-  #newest(): DatabaseReader {
-    const open = this.#open;
-    if (open?.isSame() && open.file.inode === statSync(this.path, { bigint: true }).ino) return open.reader;
+  #latestReader(): DatabaseReader {
+    const current = this.#current;
+    if (current?.isSame() && current.file.inode === statSync(this.path, { bigint: true }).ino) return current.reader;
     this[Symbol.dispose]();
     using stack = new DisposableStack();
     const file = stack.use(new InputFile(this.path));
-    const metas = Buffer.alloc(readMeta(file.readAt).pageBytes + PAGE_HEADER_BYTES + META_BYTES);
-    const again = Buffer.alloc(metas.length);
-    file.readInto(metas, 0);
-    const isSame = (): boolean => {
-      file.readInto(again, 0);
-      return again.equals(metas);
+    const metaPagesAtOpen = Buffer.alloc(readMeta(file.readAt).pageBytes + PAGE_HEADER_BYTES + META_BYTES);
+    const metaPagesNow = Buffer.alloc(metaPagesAtOpen.length);
+    file.readInto(metaPagesAtOpen, 0);
+    const isUnchanged = (): boolean => {
+      file.readInto(metaPagesNow, 0);
+      return metaPagesNow.equals(metaPagesAtOpen);
     };
     const readAt = (offset: number, length: number): Uint8Array => {
       const bytes = file.readAt(offset, length);
-      if (!isSame()) throw new CommittedMeanwhile();
+      if (!isUnchanged()) throw new ConcurrentCommitError();
       return bytes;
     };
     const reader = new DatabaseReader({ readAt });
-    this.#open = { file, reader, isSame };
+    this.#current = { file, reader, isSame: isUnchanged };
     stack.move();
     return reader;
   }

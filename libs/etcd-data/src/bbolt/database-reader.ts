@@ -15,13 +15,13 @@ export interface Row {
   readonly value: Uint8Array;
 }
 
-/** No tree of 2^48 pages with two children each is deeper. */
+/** The maximum depth of a tree. Even 2^48 pages with only two children per branch need no more levels. */
 const DEPTH_MAX = 48;
-/** By default etcd accepts requests of up to 1.5 MiB, and a row isn't much larger than its request. */
+/** The default limit for the size of a page. By default etcd accepts requests of up to 1.5 MiB, and a row isn't much larger than its request. */
 const LARGEST_PAGE_BYTES = 256 * 1024 * 1024;
 
-/** Branch pages that stay in memory, so that looking up a key reads only its leaf. */
-const BRANCHES_KEPT = 8192;
+/** How many branch pages are cached, so that looking up a key reads only its leaf. */
+const CACHED_BRANCHES_MAX = 8192;
 
 /**
  * Reads a bbolt database. Keeps only some branch pages and one leaf in memory, whatever the size of the file. Any
@@ -38,7 +38,7 @@ export class DatabaseReader {
   ) {
     const { readAt } = dependencies;
     this.meta = readMeta(readAt);
-    const pages = new Pages(options, { readAt, meta: this.meta });
+    const pages = new PageReader(options, { readAt, meta: this.meta });
     this.#root = new BucketReader({ pages, root: this.meta.root });
   }
 
@@ -47,7 +47,7 @@ export class DatabaseReader {
     return this.#root.bucketNames();
   }
 
-  /** `undefined` if there is no such bucket. */
+  /** Returns the bucket with this name, or `undefined` if there is none. */
   bucket(name: Uint8Array): BucketReader | undefined {
     return this.#root.bucket(name);
   }
@@ -60,7 +60,7 @@ export class DatabaseReader {
 
 /** The root of a bucket's tree: a page of the file, or a page inside the bucket's value. */
 type Root =
-  { readonly pages: Pages; readonly root: number } | { readonly pages: Pages; readonly inline: Page };
+  { readonly pages: PageReader; readonly root: number } | { readonly pages: PageReader; readonly inline: Page };
 
 /** A map of keys to values. Buckets may contain other buckets. */
 export class BucketReader {
@@ -76,18 +76,18 @@ export class BucketReader {
       if ((flags & BUCKET_FLAG) === 0) yield { key, value };
   }
 
-  /** `undefined` if the bucket is empty. */
+  /** Returns the highest key, or `undefined` if the bucket is empty. */
   lastKey(): Uint8Array | undefined {
     const { page } = this.#pathTo(({ count }) => count - 1).at(-1)!;
     return page.count === 0 ? undefined : page.leafElement(page.count - 1).key;
   }
 
-  /** Estimates which share of the bucket's pages comes before `key`, from 0 to 1. */
+  /** Estimates the fraction of the bucket's pages that come before `key`, from 0 to 1. */
   shareBefore(key: Uint8Array): number {
-    const path = this.#pathTo((page) => childWith(page, key));
+    const path = this.#pathTo((page) => findChildIndex(page, key));
     const { page: leaf } = path.pop()!;
-    const inLeaf = leaf.count === 0 ? 1 : countBelow(leaf, key) / leaf.count;
-    return path.reduceRight((share, { page, next }) => (next - 1 + share) / page.count, inLeaf);
+    const leafFraction = leaf.count === 0 ? 1 : countBelow(leaf, key) / leaf.count;
+    return path.reduceRight((fraction, { page, next }) => (next - 1 + fraction) / page.count, leafFraction);
   }
 
   *bucketNames(): Generator<Uint8Array> {
@@ -97,20 +97,20 @@ export class BucketReader {
   bucket(name: Uint8Array): BucketReader | undefined {
     for (const { key, value, flags } of this.#elements()) {
       if ((flags & BUCKET_FLAG) === 0 || !equalBytes(key, name)) continue;
-      return bucketIn(this.place.pages, value);
+      return openBucket(this.place.pages, value);
     }
     return undefined;
   }
 
   *#elements(from?: Uint8Array): Generator<Row & { readonly flags: number }> {
-    let last: Uint8Array | undefined;
+    let previousKey: Uint8Array | undefined;
     for (const leaf of this.#leaves(from)) {
-      const first = from === undefined || last !== undefined ? 0 : countBelow(leaf, from);
+      const first = from === undefined || previousKey !== undefined ? 0 : countBelow(leaf, from);
       for (let index = first; index < leaf.count; index += 1) {
         const element = leaf.leafElement(index);
-        if (last !== undefined && compareBytes(last, element.key) >= 0)
+        if (previousKey !== undefined && compareBytes(previousKey, element.key) >= 0)
           throw new DamagedDatabaseError("a bucket", "its keys are not in order");
-        last = element.key;
+        previousKey = element.key;
         yield element;
       }
     }
@@ -119,24 +119,24 @@ export class BucketReader {
   *#leaves(from: Uint8Array | undefined): Generator<Page> {
     const { pages } = this.place;
     // Visiting more pages than the file has means that some are visited twice.
-    let left = pages.count;
-    const path = this.#pathTo((page) => (from === undefined ? 0 : childWith(page, from)));
-    for (let at = path.at(-1); at !== undefined; at = path.at(-1)) {
-      if (at.page.kind === "leaf") yield at.page;
-      if (at.page.kind === "leaf" || at.next === at.page.count) {
+    let pagesLeft = pages.count;
+    const path = this.#pathTo((page) => (from === undefined ? 0 : findChildIndex(page, from)));
+    for (let node = path.at(-1); node !== undefined; node = path.at(-1)) {
+      if (node.page.kind === "leaf") yield node.page;
+      if (node.page.kind === "leaf" || node.next === node.page.count) {
         path.pop();
         continue;
       }
-      const { child } = at.page.branchElement(at.next);
-      at.next += 1;
-      left -= 1;
-      if (left < 0 || path.length === DEPTH_MAX) throw noTree();
+      const { child } = node.page.branchElement(node.next);
+      node.next += 1;
+      pagesLeft -= 1;
+      if (pagesLeft < 0 || path.length === DEPTH_MAX) throw notATreeError();
       path.push({ page: pages.read(child), next: 0 });
     }
   }
 
   /** Returns the pages from the root to a leaf, each with the number of its next child. */
-  #pathTo(childOf: (branch: Page) => number): { readonly page: Page; next: number }[] {
+  #pathTo(chooseChild: (branch: Page) => number): { readonly page: Page; next: number }[] {
     if ("inline" in this.place) {
       if (this.place.inline.kind !== "leaf")
         throw new DamagedDatabaseError("an inline bucket", "it is not a leaf page");
@@ -144,16 +144,16 @@ export class BucketReader {
     }
     const { pages, root } = this.place;
     const path = [{ page: pages.read(root), next: 0 }];
-    for (let at = path[0]!; at.page.kind === "branch"; at = path.at(-1)!) {
-      if (at.page.count === 0 || path.length === DEPTH_MAX) throw noTree();
-      at.next = childOf(at.page) + 1;
-      path.push({ page: pages.read(at.page.branchElement(at.next - 1).child), next: 0 });
+    for (let node = path[0]!; node.page.kind === "branch"; node = path.at(-1)!) {
+      if (node.page.count === 0 || path.length === DEPTH_MAX) throw notATreeError();
+      node.next = chooseChild(node.page) + 1;
+      path.push({ page: pages.read(node.page.branchElement(node.next - 1).child), next: 0 });
     }
     return path;
   }
 }
 
-function noTree(): DamagedDatabaseError {
+function notATreeError(): DamagedDatabaseError {
   return new DamagedDatabaseError("a bucket", "its pages don't form a tree");
 }
 
@@ -170,14 +170,14 @@ function countBelow(page: Page, key: Uint8Array): number {
   return low;
 }
 
-/** The last child that begins at or before `key`, or else the first one. */
-function childWith(branch: Page, key: Uint8Array): number {
+/** Returns the index of the last child that begins at or before `key`, or 0 if there is none. */
+function findChildIndex(branch: Page, key: Uint8Array): number {
   const below = countBelow(branch, key);
   const isFirstKey = below < branch.count && equalBytes(branch.branchElement(below).key, key);
   return isFirstKey ? below : Math.max(below - 1, 0);
 }
 
-function bucketIn(pages: Pages, value: Uint8Array): BucketReader {
+function openBucket(pages: PageReader, value: Uint8Array): BucketReader {
   const root = value.length < BUCKET_HEADER_BYTES ? undefined : readWord(viewOf(value), 0);
   if (root === undefined) throw new DamagedDatabaseError("a bucket", "its root page number is invalid");
   if (root !== 0) return new BucketReader({ pages, root });
@@ -188,7 +188,7 @@ function bucketIn(pages: Pages, value: Uint8Array): BucketReader {
 }
 
 /** Reads pages by their ids. */
-class Pages {
+class PageReader {
   readonly #branches = new Map<number, Page>();
 
   constructor(
@@ -203,25 +203,25 @@ class Pages {
   /** Reads a page together with its overflow pages. */
   read(id: number): Page {
     const page = this.#branches.get(id) ?? this.#read(id);
-    if (page.kind === "branch" && this.#branches.size < BRANCHES_KEPT) this.#branches.set(id, page);
+    if (page.kind === "branch" && this.#branches.size < CACHED_BRANCHES_MAX) this.#branches.set(id, page);
     return page;
   }
 
   #read(id: number): Page {
     const { readAt, meta } = this.dependencies;
-    const where = `page ${id}`;
-    if (id < 2 || id >= meta.highWater) throw new DamagedDatabaseError(where, "there is no such page");
+    const location = `page ${id}`;
+    if (id < 2 || id >= meta.highWater) throw new DamagedDatabaseError(location, "there is no such page");
     const offset = id * meta.pageBytes;
-    const first = readAt(offset, meta.pageBytes);
-    if (first.length < PAGE_HEADER_BYTES) throw new DamagedDatabaseError(where, "the file ends before it");
-    const header = viewOf(first);
+    const firstPage = readAt(offset, meta.pageBytes);
+    if (firstPage.length < PAGE_HEADER_BYTES) throw new DamagedDatabaseError(location, "the file ends before it");
+    const header = viewOf(firstPage);
     if (readWord(header, 0) !== id)
-      throw new DamagedDatabaseError(where, "it contains the number of another page");
-    const bytes = (1 + header.getUint32(12, true)) * meta.pageBytes;
-    if (bytes > this.options.largestPageBytes || offset + bytes > meta.highWater * meta.pageBytes)
-      throw new DamagedDatabaseError(where, `its size of ${bytes} bytes is impossible`);
-    const whole = bytes === meta.pageBytes ? first : readAt(offset, bytes);
-    if (whole.length < bytes) throw new DamagedDatabaseError(where, "the file ends in it");
-    return new Page(whole, where);
+      throw new DamagedDatabaseError(location, "it contains the number of another page");
+    const totalBytes = (1 + header.getUint32(12, true)) * meta.pageBytes;
+    if (totalBytes > this.options.largestPageBytes || offset + totalBytes > meta.highWater * meta.pageBytes)
+      throw new DamagedDatabaseError(location, `its size of ${totalBytes} bytes is impossible`);
+    const withOverflow = totalBytes === meta.pageBytes ? firstPage : readAt(offset, totalBytes);
+    if (withOverflow.length < totalBytes) throw new DamagedDatabaseError(location, "the file ends in it");
+    return new Page(withOverflow, location);
   }
 }

@@ -11,7 +11,7 @@ import {
 import { TreeWriter } from "./tree-writer";
 
 export interface DatabaseWriterOptions {
-  /** A power of two from 1024 to 65,536. Stored in the file. */
+  /** The page size: a power of two from 1024 to 65,536. It is stored in the file. */
   readonly pageBytes: number;
 }
 
@@ -35,7 +35,7 @@ export class DatabaseWriter {
   /** The root page of each bucket; `undefined` for an empty one. */
   readonly #roots = new Map<string, number | undefined>();
   #nextPage = FIRST_PAGE;
-  #open: { readonly name: string; readonly tree: TreeWriter } | undefined;
+  #currentBucket: { readonly name: string; readonly tree: TreeWriter } | undefined;
 
   constructor(
     private readonly dependencies: DatabaseWriterDependencies,
@@ -49,13 +49,13 @@ export class DatabaseWriter {
     this.#endBucket();
     const text = binaryString(name);
     invariant(!this.#roots.has(text), "each bucket is written once", { name: text });
-    this.#open = { name: text, tree: this.#tree() };
+    this.#currentBucket = { name: text, tree: this.#createTreeWriter() };
   }
 
   /** Adds a row to the current bucket. Keys must ascend. The bytes must not change until their page is written. */
   put(key: Uint8Array, value: Uint8Array): void {
-    invariant(this.#open !== undefined, "rows are in a bucket");
-    this.#open.tree.put(key, value);
+    invariant(this.#currentBucket !== undefined, "rows are in a bucket");
+    this.#currentBucket.tree.put(key, value);
   }
 
   /** @returns The size of the file in bytes. */
@@ -70,20 +70,20 @@ export class DatabaseWriter {
   }
 
   #endBucket(): void {
-    if (this.#open === undefined) return;
-    this.#roots.set(this.#open.name, this.#open.tree.end());
-    this.#open = undefined;
+    if (this.#currentBucket === undefined) return;
+    this.#roots.set(this.#currentBucket.name, this.#currentBucket.tree.end());
+    this.#currentBucket = undefined;
   }
 
   #writeRoot(): number {
-    const tree = this.#tree();
-    const names = [...this.#roots.keys()].sort((one, other) => (one < other ? -1 : 1));
+    const tree = this.#createTreeWriter();
+    const names = [...this.#roots.keys()].sort((a, b) => (a < b ? -1 : 1));
     for (const name of names)
       tree.put(bytesOfBinaryString(name), bucketValue(this.#roots.get(name)), BUCKET_FLAG);
     return tree.end() ?? this.#append(emptyPage(PageFlag.LEAF, this.#pageBytes));
   }
 
-  #tree(): TreeWriter {
+  #createTreeWriter(): TreeWriter {
     return new TreeWriter({ sink: { pageBytes: this.#pageBytes, append: (page) => this.#append(page) } });
   }
 
@@ -102,7 +102,7 @@ function emptyPage(flags: number, bytes: number): Uint8Array {
   return page;
 }
 
-/** An empty bucket is stored inline, as in bbolt. */
+/** Encodes the value that points to a bucket's root page. An empty bucket is stored inline, as in bbolt. */
 function bucketValue(root: number | undefined): Uint8Array {
   const value = new Uint8Array(BUCKET_HEADER_BYTES + (root === undefined ? PAGE_HEADER_BYTES : 0));
   const view = viewOf(value);

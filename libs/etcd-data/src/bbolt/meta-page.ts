@@ -24,7 +24,7 @@ export interface Meta {
   readonly transaction: number;
 }
 
-const CHECKSUM = META_BYTES - 8;
+const CHECKSUM_OFFSET = META_BYTES - 8;
 
 export function metaPage(page: number, meta: Meta): Uint8Array {
   const bytes = new Uint8Array(meta.pageBytes);
@@ -40,28 +40,32 @@ export function metaPage(page: number, meta: Meta): Uint8Array {
   writeWord(view, 32, meta.freelist);
   writeWord(view, 40, meta.highWater);
   writeWord(view, 48, meta.transaction);
-  view.setBigUint64(CHECKSUM, fnv64a(body.subarray(0, CHECKSUM)), true);
+  view.setBigUint64(CHECKSUM_OFFSET, fnv64a(body.subarray(0, CHECKSUM_OFFSET)), true);
   return bytes;
 }
 
-/** Returns the newest valid meta page. @throws {DamagedDatabaseError} Both are invalid. */
+/**
+ * Returns the newest valid meta page.
+ *
+ * @throws {DamagedDatabaseError} Both are invalid.
+ */
 export function readMeta(readAt: ReadAt): Meta {
-  const metas = [metaAt(readAt, 0)];
+  const metas = [tryReadMeta(readAt, 0)];
   // The second meta page follows the first one, but the page size is known only from a valid first one.
-  if (metas[0] !== undefined) metas.push(metaAt(readAt, metas[0].pageBytes));
+  if (metas[0] !== undefined) metas.push(tryReadMeta(readAt, metas[0].pageBytes));
   else
     for (let pageBytes = PAGE_BYTES_MIN; pageBytes <= PAGE_BYTES_MAX; pageBytes *= 2) {
-      const meta = metaAt(readAt, pageBytes);
+      const meta = tryReadMeta(readAt, pageBytes);
       if (meta?.pageBytes === pageBytes) metas.push(meta);
     }
   const [newest] = metas
     .filter((meta) => meta !== undefined)
-    .sort((one, other) => other.transaction - one.transaction);
+    .sort((a, b) => b.transaction - a.transaction);
   if (newest === undefined) throw new DamagedDatabaseError("meta pages", "both are invalid");
   return newest;
 }
 
-/** Tells a database, even a corrupt one, from a file of another kind. */
+/** Returns true if the file is a bbolt database, even a corrupt one, and false for any other kind of file. */
 export function isDatabase(readAt: ReadAt): boolean {
   for (let offset = 0; offset <= PAGE_BYTES_MAX; offset = Math.max(PAGE_BYTES_MIN, offset * 2)) {
     const bytes = readAt(offset + PAGE_HEADER_BYTES, 4);
@@ -70,12 +74,12 @@ export function isDatabase(readAt: ReadAt): boolean {
   return false;
 }
 
-function metaAt(readAt: ReadAt, offset: number): Meta | undefined {
+function tryReadMeta(readAt: ReadAt, offset: number): Meta | undefined {
   const bytes = readAt(offset + PAGE_HEADER_BYTES, META_BYTES);
   if (bytes.length < META_BYTES) return undefined;
   const view = viewOf(bytes);
   if (view.getUint32(0, true) !== MAGIC || view.getUint32(4, true) !== VERSION) return undefined;
-  if (view.getBigUint64(CHECKSUM, true) !== fnv64a(bytes.subarray(0, CHECKSUM))) return undefined;
+  if (view.getBigUint64(CHECKSUM_OFFSET, true) !== fnv64a(bytes.subarray(0, CHECKSUM_OFFSET))) return undefined;
   const pageBytes = view.getUint32(8, true);
   const isPageSize = pageBytes >= PAGE_BYTES_MIN && pageBytes <= PAGE_BYTES_MAX && isPowerOfTwo(pageBytes);
   const root = readWord(view, 16);

@@ -28,38 +28,38 @@ export class Page {
     private readonly bytes: Uint8Array,
     private readonly where: string,
   ) {
-    if (bytes.length < PAGE_HEADER_BYTES) throw this.#damage("it is too small for a page");
+    if (bytes.length < PAGE_HEADER_BYTES) throw this.#corruptionError("it is too small for a page");
     this.#view = viewOf(bytes);
     const flags = this.#view.getUint16(8, true);
     if (flags !== PageFlag.BRANCH && flags !== PageFlag.LEAF)
-      throw this.#damage(`it is neither branch nor leaf (flags ${flags})`);
+      throw this.#corruptionError(`it is neither branch nor leaf (flags ${flags})`);
     this.kind = flags === PageFlag.LEAF ? "leaf" : "branch";
     this.count = this.#view.getUint16(10, true);
     if (PAGE_HEADER_BYTES + this.count * ELEMENT_BYTES > bytes.length)
-      throw this.#damage(`it is too small for ${this.count} elements`);
+      throw this.#corruptionError(`it is too small for ${this.count} elements`);
   }
 
   leafElement(index: number): LeafElement {
-    const at = PAGE_HEADER_BYTES + index * ELEMENT_BYTES;
-    const flags = this.#view.getUint32(at, true);
-    const keyAt = at + this.#view.getUint32(at + 4, true);
-    const valueAt = keyAt + this.#view.getUint32(at + 8, true);
-    const end = valueAt + this.#view.getUint32(at + 12, true);
-    if (end > this.bytes.length) throw this.#damage(`its element ${index} ends after the page`);
-    return { flags, key: this.bytes.subarray(keyAt, valueAt), value: this.bytes.subarray(valueAt, end) };
+    const offset = PAGE_HEADER_BYTES + index * ELEMENT_BYTES;
+    const flags = this.#view.getUint32(offset, true);
+    const keyOffset = offset + this.#view.getUint32(offset + 4, true);
+    const valueOffset = keyOffset + this.#view.getUint32(offset + 8, true);
+    const end = valueOffset + this.#view.getUint32(offset + 12, true);
+    if (end > this.bytes.length) throw this.#corruptionError(`its element ${index} ends after the page`);
+    return { flags, key: this.bytes.subarray(keyOffset, valueOffset), value: this.bytes.subarray(valueOffset, end) };
   }
 
   branchElement(index: number): BranchElement {
-    const at = PAGE_HEADER_BYTES + index * ELEMENT_BYTES;
-    const keyAt = at + this.#view.getUint32(at, true);
-    const end = keyAt + this.#view.getUint32(at + 4, true);
-    const child = readWord(this.#view, at + 8);
+    const offset = PAGE_HEADER_BYTES + index * ELEMENT_BYTES;
+    const keyOffset = offset + this.#view.getUint32(offset, true);
+    const end = keyOffset + this.#view.getUint32(offset + 4, true);
+    const child = readWord(this.#view, offset + 8);
     if (end > this.bytes.length || child === undefined)
-      throw this.#damage(`its element ${index} ends after the page, or has no child`);
-    return { key: this.bytes.subarray(keyAt, end), child };
+      throw this.#corruptionError(`its element ${index} ends after the page, or has no child`);
+    return { key: this.bytes.subarray(keyOffset, end), child };
   }
 
-  #damage(what: string): DamagedDatabaseError {
-    return new DamagedDatabaseError(this.where, what);
+  #corruptionError(problem: string): DamagedDatabaseError {
+    return new DamagedDatabaseError(this.where, problem);
   }
 }

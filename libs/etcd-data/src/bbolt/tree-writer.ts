@@ -4,7 +4,12 @@ import { ELEMENT_BYTES, PAGE_HEADER_BYTES, PageFlag, viewOf, writeWord } from ".
 /** Receives the pages and numbers them in order. */
 export interface PageSink {
   readonly pageBytes: number;
-  /** @param bytes Whole pages, without their number. @returns The number of the first page. */
+  /**
+   * Appends a page to the file.
+   *
+   * @param page A page with its overflow pages. Its number is not filled in yet.
+   * @returns The number of the first page.
+   */
   append(page: Uint8Array): number;
 }
 
@@ -12,11 +17,11 @@ interface Element {
   readonly flags: number;
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** Only for branches. */
+  /** The id of the child page. Only branch elements use it. */
   readonly child: number;
 }
 
-/** The unfinished page of a level. */
+/** One level of the tree, with its unfinished page. Level 0 has the leaves. */
 interface Level {
   elements: Element[];
   bytes: number;
@@ -25,8 +30,8 @@ interface Level {
 
 /** A branch with fewer elements is not split, even if its page exceeds the usual size. bbolt does the same. */
 const BRANCH_ELEMENTS_MIN = 4;
-/** A leaf grows over several pages until so little of it is unused. Otherwise rows of a little more than a page would double the file. */
-const UNUSED_SHARE_MAX = 1 / 12;
+/** The largest fraction of a leaf that may stay unused. A leaf grows by overflow pages until it wastes no more than this. Otherwise rows of a little more than a page would double the file. */
+const UNUSED_FRACTION_MAX = 1 / 12;
 
 /**
  * Writes a tree from rows that are ordered by key. Leaves are written when they are full, and so are the branches
@@ -34,7 +39,7 @@ const UNUSED_SHARE_MAX = 1 / 12;
  */
 export class TreeWriter {
   readonly #levels: Level[] = [];
-  #last: Uint8Array | undefined;
+  #lastKey: Uint8Array | undefined;
 
   constructor(private readonly dependencies: { readonly sink: PageSink }) {}
 
@@ -42,85 +47,87 @@ export class TreeWriter {
   put(key: Uint8Array, value: Uint8Array, flags = 0): void {
     invariant(key.length > 0, "a key has at least one byte");
     invariant(
-      this.#last === undefined || compareBytes(this.#last, key) < 0,
+      this.#lastKey === undefined || compareBytes(this.#lastKey, key) < 0,
       "rows come in the order of their keys",
     );
-    this.#last = key;
+    this.#lastKey = key;
     this.#add(0, { flags, key, value, child: 0 });
   }
 
   /** @returns The root page; `undefined` if there are no rows. */
   end(): number | undefined {
-    for (let at = 0; ; at += 1) {
-      const level = this.#levels[at];
+    for (let height = 0; ; height += 1) {
+      const level = this.#levels[height];
       if (level === undefined) return undefined;
-      const { child, key } = this.#write(at, level.elements);
+      const { child, key } = this.#write(height, level.elements);
       if (level.pages === 1) return child;
-      this.#add(at + 1, { flags: 0, key, value: EMPTY_BYTES, child });
+      this.#add(height + 1, { flags: 0, key, value: EMPTY_BYTES, child });
     }
   }
 
-  #add(at: number, element: Element): void {
-    const level = (this.#levels[at] ??= { elements: [], bytes: PAGE_HEADER_BYTES, pages: 0 });
-    const bytes = bytesOf(element);
+  #add(height: number, element: Element): void {
+    const level = (this.#levels[height] ??= { elements: [], bytes: PAGE_HEADER_BYTES, pages: 0 });
+    const bytes = elementSize(element);
     const { pageBytes } = this.dependencies.sink;
-    const room = Math.ceil(level.bytes / pageBytes) * pageBytes - level.bytes;
-    const isFull =
-      at > 0 ? level.bytes + bytes > pageBytes : bytes > room && room <= UNUSED_SHARE_MAX * level.bytes;
-    if (level.elements.length > 0 && isFull) this.#spill(at, level);
+    const freeBytes = Math.ceil(level.bytes / pageBytes) * pageBytes - level.bytes;
+    const isBranch = height > 0;
+    const isFull = isBranch
+      ? level.bytes + bytes > pageBytes
+      : bytes > freeBytes && freeBytes <= UNUSED_FRACTION_MAX * level.bytes;
+    if (level.elements.length > 0 && isFull) this.#spill(height, level);
     level.elements.push(element);
     level.bytes += bytes;
   }
 
-  /** A branch keeps back one element, so that its next page doesn't end up with a single child. */
-  #spill(at: number, level: Level): void {
-    const keeps = at > 0 ? 1 : 0;
-    if (keeps > 0 && level.elements.length < BRANCH_ELEMENTS_MIN) return;
-    const written = level.elements.slice(0, level.elements.length - keeps);
+  /** Writes the level's full page, and adds it to the level above. A branch retains its last element, so that its next page doesn't end up with a single child. */
+  #spill(height: number, level: Level): void {
+    const retainedCount = height > 0 ? 1 : 0;
+    if (retainedCount > 0 && level.elements.length < BRANCH_ELEMENTS_MIN) return;
+    const written = level.elements.slice(0, level.elements.length - retainedCount);
     level.elements = level.elements.slice(written.length);
-    level.bytes = PAGE_HEADER_BYTES + level.elements.reduce((sum, kept) => sum + bytesOf(kept), 0);
-    const { child, key } = this.#write(at, written);
-    this.#add(at + 1, { flags: 0, key, value: EMPTY_BYTES, child });
+    level.bytes = PAGE_HEADER_BYTES + level.elements.reduce((sum, element) => sum + elementSize(element), 0);
+    const { child, key } = this.#write(height, written);
+    this.#add(height + 1, { flags: 0, key, value: EMPTY_BYTES, child });
   }
 
-  #write(at: number, elements: readonly Element[]): { readonly child: number; readonly key: Uint8Array } {
+  #write(height: number, elements: readonly Element[]): { readonly child: number; readonly key: Uint8Array } {
     const { sink } = this.dependencies;
-    const level = this.#levels[at]!;
+    const level = this.#levels[height]!;
     level.pages += 1;
-    const child = sink.append(pageOf(elements, at === 0, sink.pageBytes));
+    const child = sink.append(encodePage(elements, height === 0, sink.pageBytes));
     return { child, key: copyOf(elements[0]!.key) };
   }
 }
 
-function bytesOf({ key, value }: Element): number {
+function elementSize({ key, value }: Element): number {
   return ELEMENT_BYTES + key.length + value.length;
 }
 
-function pageOf(elements: readonly Element[], isLeaf: boolean, pageBytes: number): Uint8Array {
-  const used = elements.reduce((sum, element) => sum + bytesOf(element), PAGE_HEADER_BYTES);
-  const pages = Math.ceil(used / pageBytes);
+function encodePage(elements: readonly Element[], isLeaf: boolean, pageBytes: number): Uint8Array {
+  const usedBytes = elements.reduce((sum, element) => sum + elementSize(element), PAGE_HEADER_BYTES);
+  const pages = Math.ceil(usedBytes / pageBytes);
   const page = new Uint8Array(pages * pageBytes);
   const view = viewOf(page);
   view.setUint16(8, isLeaf ? PageFlag.LEAF : PageFlag.BRANCH, true);
   view.setUint16(10, elements.length, true);
   view.setUint32(12, pages - 1, true);
-  let at = PAGE_HEADER_BYTES;
-  let dataAt = PAGE_HEADER_BYTES + elements.length * ELEMENT_BYTES;
+  let elementOffset = PAGE_HEADER_BYTES;
+  let dataOffset = PAGE_HEADER_BYTES + elements.length * ELEMENT_BYTES;
   for (const { flags, key, value, child } of elements) {
     if (isLeaf) {
-      view.setUint32(at, flags, true);
-      view.setUint32(at + 4, dataAt - at, true);
-      view.setUint32(at + 8, key.length, true);
-      view.setUint32(at + 12, value.length, true);
+      view.setUint32(elementOffset, flags, true);
+      view.setUint32(elementOffset + 4, dataOffset - elementOffset, true);
+      view.setUint32(elementOffset + 8, key.length, true);
+      view.setUint32(elementOffset + 12, value.length, true);
     } else {
-      view.setUint32(at, dataAt - at, true);
-      view.setUint32(at + 4, key.length, true);
-      writeWord(view, at + 8, child);
+      view.setUint32(elementOffset, dataOffset - elementOffset, true);
+      view.setUint32(elementOffset + 4, key.length, true);
+      writeWord(view, elementOffset + 8, child);
     }
-    page.set(key, dataAt);
-    page.set(value, dataAt + key.length);
-    dataAt += key.length + value.length;
-    at += ELEMENT_BYTES;
+    page.set(key, dataOffset);
+    page.set(value, dataOffset + key.length);
+    dataOffset += key.length + value.length;
+    elementOffset += ELEMENT_BYTES;
   }
   return page;
 }

@@ -17,7 +17,7 @@ export class DamagedLogError extends Error {
   override readonly name = "DamagedLogError";
   readonly code = "damaged-log";
 
-  /** @param where The file, and the place in it if known. */
+  /** @param where The file, and the position in it if known. */
   constructor(
     readonly where: string,
     readonly what: string,

@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 
-/** A file that is read in parts. */
+/** A read-only file with synchronous reads at any offset. */
 export class InputFile implements Disposable {
   readonly size: number;
   readonly inode: bigint;
@@ -23,10 +23,19 @@ export class InputFile implements Disposable {
 
   /** @returns The number of bytes read: fewer only at the end of the file. */
   readInto(bytes: Uint8Array, offset: number): number {
-    let read = 0;
-    for (let more = 1; more > 0 && read < bytes.length; read += more)
-      more = readSync(this.#descriptor, bytes, read, bytes.length - read, offset + read);
-    return read;
+    let totalBytes = 0;
+    while (totalBytes < bytes.length) {
+      const bytesRead = readSync(
+        this.#descriptor,
+        bytes,
+        totalBytes,
+        bytes.length - totalBytes,
+        offset + totalBytes,
+      );
+      if (bytesRead === 0) break;
+      totalBytes += bytesRead;
+    }
+    return totalBytes;
   }
 
   [Symbol.dispose](): void {

@@ -17,7 +17,7 @@ import {
 /** A file of the log. Its name has its number and the index of its first entry: `SEQUENCE-INDEX.wal`. */
 export interface EtcdLogFile {
   readonly name: string;
-  /** Reads the file from the frame at `offset` on. It has 64 MB, and up to a request more. */
+  /** Reads the file from the frame at `offset` on. A file has 64 MB, plus at most one request. */
   readonly read: (offset: number) => Uint8Array;
 }
 
@@ -25,33 +25,34 @@ export interface EtcdLogFile {
 export interface LoggedEntry extends EtcdEntryId {
   readonly content:
     | { readonly kind: "configuration"; readonly change: EtcdConfigurationChange }
-    /** A request that isn't a change in the sense below. */
+    /** A request that changes no keys, leases, alarms, users or roles. */
     | { readonly kind: "other"; readonly request: Exclude<LoggedRequest, { readonly data: Uint8Array }> }
     | { readonly kind: "attributes"; readonly data: Uint8Array }
-    /** A change of keys, leases, alarms, users or roles. `changes` reads it again, because all of them may not fit into memory. */
+    /** A change of keys, leases, alarms, users or roles. Only its location is stored, because all changes together may not fit into memory. `EtcdLog.changes` reads it again. */
     | { readonly kind: "change"; readonly place: EntryPlace };
 }
 
+/** Where an entry's request is stored in the WAL files. */
 export interface EntryPlace {
-  /** Number of the file. */
+  /** The index of the file in the sorted list of WAL files. */
   readonly file: number;
   readonly offset: number;
   readonly length: number;
 }
 
-/** A committed entry at which reading can begin later, and what is needed of the log before it. It can be stored as JSON. */
+/** A resume point in etcd's WAL: a committed entry at which reading can begin later, and what a reader needs from the log before it. It can be stored as JSON. */
 export interface LogBookmark {
   readonly index: number;
   readonly file: string;
   readonly frame: number;
   readonly checksum: number;
-  /** The last committed entry, and the checksum before it. Another log has another one. */
+  /** The last committed entry, with the checksum before it. A different log has a different checksum there, which shows that the bookmark doesn't belong to it. */
   readonly witness: EtcdEntryId & { readonly checksum: number };
   readonly memberId: string;
   readonly clusterId: string;
   readonly commit: number;
   readonly snapshots: readonly EtcdEntryId[];
-  /** The entries between `outlineAfter` and `index` that `outline` returns, in Base64. */
+  /** The entries between `outlineAfter` and `index` that `EtcdLog.outline` returns (membership and etcd 2 requests), in Base64. */
   readonly outline: readonly string[];
   readonly outlineAfter: number;
 }
@@ -59,29 +60,29 @@ export interface LogBookmark {
 export interface BookmarkRequest {
   /** The bookmark is at this entry or before it, unless the log begins later. */
   readonly index: number;
-  /** It lies this much further back, if the log was read from there. The lower limit counts. */
+  /** How much further back the bookmark is placed, as far as the log was read. The limit that is reached first applies. */
   readonly margin: { readonly entries: number; readonly bytes: number };
-  /** The lowest index that `outline` will be asked for. */
+  /** The lowest index that will later be passed to `EtcdLog.outline`. */
   readonly outlineAfter: number;
 }
 
-/** An entry, and where reading can begin with it. */
-interface FoundEntry extends LoggedEntry {
+/** An entry, with the file, frame offset and checksum that are needed to resume reading at it. */
+interface LocatedEntry extends LoggedEntry {
   readonly file: number;
   readonly frame: number;
   readonly checksum: number;
-  /** The record, if the entry belongs to the outline. */
+  /** The encoded record, if this is an entry that `EtcdLog.outline` returns. */
   readonly record: Uint8Array | undefined;
 }
 
-/** etcd keeps five snapshot files by default. */
-const SNAPSHOTS_KEPT = 100;
-const NAME = /^([0-9a-f]{16})-[0-9a-f]{16}\.wal$/;
-const NOTHING: LoggedEntry["content"] = { kind: "other", request: { kind: "nothing" } };
+/** How many snapshot positions a bookmark stores. etcd keeps five snapshot files by default. */
+const BOOKMARK_SNAPSHOTS_MAX = 100;
+const LOG_FILE_NAME = /^([0-9a-f]{16})-[0-9a-f]{16}\.wal$/;
+const NO_OP_CONTENT: LoggedEntry["content"] = { kind: "other", request: { kind: "nothing" } };
 
-/** Whether a file of this name belongs to a log. etcd also keeps files that it prepares, and copies of corrupt ones. */
+/** Whether this is the name of a WAL file. The directory also contains files that etcd preallocates, and copies of corrupt ones. */
 export function isLogFileName(name: string): boolean {
-  return NAME.test(name);
+  return LOG_FILE_NAME.test(name);
 }
 
 /**
@@ -95,12 +96,12 @@ export class EtcdLog {
   readonly commit: number;
   /** The snapshots that the log names, in order. A snapshot file without a record here is not complete. */
   readonly snapshots: readonly EtcdEntryId[];
-  /** Without gaps. */
-  readonly #entries: readonly FoundEntry[];
+  /** All entries that were read, with consecutive indexes. */
+  readonly #entries: readonly LocatedEntry[];
 
   /**
-   * @param files In any order.
-   * @param from Reading begins there, so its cost doesn't depend on the log before it.
+   * @param files The WAL files, in any order.
+   * @param from A bookmark at which reading begins, so that the cost doesn't depend on the log before it.
    * @throws {DamagedLogError} A file is missing or corrupt, or the bookmark is not in this log.
    */
   constructor(
@@ -109,15 +110,15 @@ export class EtcdLog {
   ) {
     this.files = files
       .filter(({ name }) => from === undefined || name >= from.file)
-      .sort((one, other) => (one.name < other.name ? -1 : 1));
-    const found = readAll(this.files, from);
-    if (found.ids === undefined)
+      .sort((a, b) => (a.name < b.name ? -1 : 1));
+    const contents = readAll(this.files, from);
+    if (contents.ids === undefined)
       throw new DamagedLogError("member/wal, or --wal-dir", "there is no log in it");
-    this.memberId = found.ids.memberId;
-    this.clusterId = found.ids.clusterId;
-    this.commit = found.commit;
-    this.snapshots = found.snapshots;
-    this.#entries = found.entries;
+    this.memberId = contents.ids.memberId;
+    this.clusterId = contents.ids.clusterId;
+    this.commit = contents.commit;
+    this.snapshots = contents.snapshots;
+    this.#entries = contents.entries;
     if (from !== undefined && this.#entryAt(from.witness.index)?.checksum !== from.witness.checksum)
       throw new DamagedLogError(from.file, "the log does not go on from the bookmark");
   }
@@ -127,12 +128,16 @@ export class EtcdLog {
     return this.#entries.at(-1);
   }
 
-  /** Whether the log has all entries behind `index`, up to `last` at least. */
+  /** Whether the log has all entries after `index`, at least up to `last`. */
   covers(index: number, last: number): boolean {
     return last <= index || (this.#entryAt(index + 1) !== undefined && this.#entryAt(last) !== undefined);
   }
 
-  /** The entries behind `index`, in order. @throws {DamagedLogError} Entries are missing between `index` and the first one. */
+  /**
+   * Returns the entries after `index`, in order.
+   *
+   * @throws {DamagedLogError} Entries are missing between `index` and the first one.
+   */
   after(index: number): readonly LoggedEntry[] {
     const first = this.#entries[0];
     if (first === undefined || this.#entries.at(-1)!.index <= index) return [];
@@ -145,7 +150,7 @@ export class EtcdLog {
   }
 
   /**
-   * The entries behind `index` that are neither empty nor changes: those about members, and those of the API of etcd 2.
+   * Returns the outline of the log after `index`: the entries that are neither empty nor data changes. These are the entries about members, and the requests of the etcd 2 API.
    *
    * @throws {DamagedLogError} Entries are missing.
    */
@@ -153,28 +158,33 @@ export class EtcdLog {
     return this.#outline(index);
   }
 
-  /** @returns `undefined` if the log has no committed entry. @throws {DamagedLogError} Entries are missing. */
+  /**
+   * Creates a bookmark from which a later reader can resume.
+   *
+   * @returns `undefined` if the log has no committed entry.
+   * @throws {DamagedLogError} Entries are missing.
+   */
   bookmark({ index, margin, outlineAfter }: BookmarkRequest): LogBookmark | undefined {
-    const witness = this.#entryAt(Math.min(this.commit, this.last?.index ?? 0));
-    if (witness === undefined) return undefined;
-    let entry = this.#entryAt(Math.min(index, witness.index)) ?? this.#entries[0]!;
-    for (let bytes = 0, left = margin.entries; bytes < margin.bytes && left > 0; left -= 1) {
-      const before = this.#entryAt(entry.index - 1);
-      if (before === undefined) break;
+    const lastCommitted = this.#entryAt(Math.min(this.commit, this.last?.index ?? 0));
+    if (lastCommitted === undefined) return undefined;
+    let entry = this.#entryAt(Math.min(index, lastCommitted.index)) ?? this.#entries[0]!;
+    for (let bytes = 0, entriesLeft = margin.entries; bytes < margin.bytes && entriesLeft > 0; entriesLeft -= 1) {
+      const previous = this.#entryAt(entry.index - 1);
+      if (previous === undefined) break;
       if (entry.content.kind === "change") bytes += entry.content.place.length;
-      entry = before;
+      entry = previous;
     }
     return {
       index: entry.index,
       file: this.files[entry.file]!.name,
       frame: entry.frame,
       checksum: entry.checksum,
-      witness: { term: witness.term, index: witness.index, checksum: witness.checksum },
+      witness: { term: lastCommitted.term, index: lastCommitted.index, checksum: lastCommitted.checksum },
       memberId: hexId(this.memberId),
       clusterId: hexId(this.clusterId),
       commit: this.commit,
-      snapshots: [...new Map(this.snapshots.map((at) => [`${at.term} ${at.index}`, at])).values()].slice(
-        -SNAPSHOTS_KEPT,
+      snapshots: [...new Map(this.snapshots.map((snapshot) => [`${snapshot.term} ${snapshot.index}`, snapshot])).values()].slice(
+        -BOOKMARK_SNAPSHOTS_MAX,
       ),
       outline: this.#outline(outlineAfter)
         .filter((earlier) => earlier.index < entry.index)
@@ -183,52 +193,53 @@ export class EtcdLog {
     };
   }
 
-  /** Reads the requests of `entries` again, in order, with one file in memory at a time. Entries that are no changes have none. */
+  /** Reads the requests of `entries` again, in order, with one file in memory at a time. An entry that is not a change yields empty data. */
   *changes(entries: readonly LoggedEntry[]): Generator<EtcdEntryId & { readonly data: Uint8Array }> {
-    let open: { readonly file: number; readonly start: number; readonly bytes: Uint8Array } | undefined;
+    let openFile: { readonly file: number; readonly start: number; readonly bytes: Uint8Array } | undefined;
     for (const { term, index, content } of entries) {
       if (content.kind !== "change") {
         yield { term, index, data: EMPTY_BYTES };
         continue;
       }
       const { file, offset, length } = content.place;
-      if (open?.file !== file) {
+      if (openFile?.file !== file) {
         const { frame: start } = this.#entryAt(index)!;
-        open = { file, start, bytes: this.files[file]!.read(start) };
+        openFile = { file, start, bytes: this.files[file]!.read(start) };
       }
-      const data = open.bytes.subarray(offset - open.start, offset - open.start + length);
+      const data = openFile.bytes.subarray(offset - openFile.start, offset - openFile.start + length);
       if (data.length < length)
         throw new DamagedLogError(this.files[file]!.name, "the file has become shorter");
       yield { term, index, data };
     }
   }
 
-  #outline(index: number): readonly FoundEntry[] {
+  #outline(index: number): readonly LocatedEntry[] {
     const { from } = this;
-    const isEarlier = from !== undefined && index < from.index;
-    if (isEarlier && index < from.outlineAfter)
+    const startsBeforeBookmark = from !== undefined && index < from.index;
+    if (startsBeforeBookmark && index < from.outlineAfter)
       throw new DamagedLogError(from.file, `the bookmark lacks the entries behind ${index}`);
-    const earlier = (isEarlier ? from.outline : []).map((text) =>
-      entryOf({ kind: "entry", data: Buffer.from(text, "base64"), offset: 0, frame: 0, checksum: 0 }, 0),
+    const fromBookmark = (startsBeforeBookmark ? from.outline : []).map((text) =>
+      toLocatedEntry({ kind: "entry", data: Buffer.from(text, "base64"), offset: 0, frame: 0, checksum: 0 }, 0),
     );
-    const later = this.after(isEarlier ? from.index - 1 : index) as readonly FoundEntry[];
-    return [...earlier, ...later].filter((entry) => entry.index > index && entry.record !== undefined);
+    const fromLog = this.after(startsBeforeBookmark ? from.index - 1 : index) as readonly LocatedEntry[];
+    return [...fromBookmark, ...fromLog].filter((entry) => entry.index > index && entry.record !== undefined);
   }
 
-  #entryAt(index: number): FoundEntry | undefined {
+  #entryAt(index: number): LocatedEntry | undefined {
     return this.#entries[index - (this.#entries[0]?.index ?? 0)];
   }
 }
 
-interface Found {
+/** What has been read from the WAL files so far. */
+interface LogContents {
   ids: { readonly memberId: bigint; readonly clusterId: bigint } | undefined;
   commit: number;
   readonly snapshots: EtcdEntryId[];
-  entries: FoundEntry[];
+  entries: LocatedEntry[];
 }
 
-function readAll(files: readonly EtcdLogFile[], from: LogBookmark | undefined): Found {
-  const found: Found = {
+function readAll(files: readonly EtcdLogFile[], from: LogBookmark | undefined): LogContents {
+  const contents: LogContents = {
     ids: from && { memberId: parseHexId(from.memberId), clusterId: parseHexId(from.clusterId) },
     commit: from?.commit ?? 0,
     snapshots: [...(from?.snapshots ?? [])],
@@ -238,40 +249,40 @@ function readAll(files: readonly EtcdLogFile[], from: LogBookmark | undefined): 
     throw new DamagedLogError(from.file, "the file of the bookmark is gone");
   let checksum = from?.checksum;
   for (const [number, { name, read }] of files.entries()) {
-    const before = files[number - 1];
-    if (before !== undefined && sequenceOf(name) !== sequenceOf(before.name) + 1)
+    const previous = files[number - 1];
+    if (previous !== undefined && parseSequence(name) !== parseSequence(previous.name) + 1)
       throw new DamagedLogError(name, "the file before it is missing");
     const isLast = number === files.length - 1;
     const start = number === 0 ? (from?.frame ?? 0) : 0;
     const records = logRecords(read(start), { name, isLast, checksum, start });
     let next = records.next();
-    for (; !next.done; next = records.next()) add(found, next.value, { name, number });
+    for (; !next.done; next = records.next()) addRecord(contents, next.value, { name, number });
     checksum = next.value;
   }
-  return found;
+  return contents;
 }
 
-function sequenceOf(name: string): number {
-  return Number.parseInt(NAME.exec(name)?.[1] ?? "", 16);
+function parseSequence(name: string): number {
+  return Number.parseInt(LOG_FILE_NAME.exec(name)?.[1] ?? "", 16);
 }
 
-function add(
-  found: Found,
+function addRecord(
+  contents: LogContents,
   record: LogRecord,
   { name, number }: { readonly name: string; readonly number: number },
 ): void {
   try {
     switch (record.kind) {
       case "metadata":
-        found.ids = decodeLogMetadata(record.data);
+        contents.ids = decodeLogMetadata(record.data);
         return;
       case "state":
-        found.commit = decodeCommit(record.data);
+        contents.commit = decodeCommit(record.data);
         return;
       case "snapshot":
-        return addSnapshot(found, decodeSnapshotRecord(record.data));
+        return addSnapshot(contents, decodeSnapshotRecord(record.data));
       case "entry":
-        return addEntry(found, entryOf(record, number), name);
+        return addEntry(contents, toLocatedEntry(record, number), name);
       case "checksum":
         return;
     }
@@ -282,41 +293,41 @@ function add(
   }
 }
 
-/** A snapshot of the member's own state changes nothing here. One that a leader sent replaces the log. */
-function addSnapshot(found: Found, at: EtcdEntryId): void {
-  found.snapshots.push(at);
-  const first = found.entries[0];
-  if (first === undefined || at.index < first.index) return;
-  if (found.entries[at.index - first.index]?.term !== at.term) found.entries = [];
+/** Records a snapshot. A snapshot of the member's own state leaves the entries as they are. A snapshot that a leader sent replaces the log. */
+function addSnapshot(contents: LogContents, snapshot: EtcdEntryId): void {
+  contents.snapshots.push(snapshot);
+  const first = contents.entries[0];
+  if (first === undefined || snapshot.index < first.index) return;
+  if (contents.entries[snapshot.index - first.index]?.term !== snapshot.term) contents.entries = [];
 }
 
-function addEntry(found: Found, entry: FoundEntry, name: string): void {
-  const first = found.entries[0]?.index ?? entry.index;
-  const at = entry.index - first;
-  if (at > found.entries.length)
+function addEntry(contents: LogContents, entry: LocatedEntry, name: string): void {
+  const first = contents.entries[0]?.index ?? entry.index;
+  const position = entry.index - first;
+  if (position > contents.entries.length)
     throw new DamagedLogError(name, `entry ${entry.index} does not follow the one before it`);
-  if (at < 0) found.entries = [];
-  else found.entries.length = at;
-  found.entries.push(entry);
+  if (position < 0) contents.entries = [];
+  else contents.entries.length = position;
+  contents.entries.push(entry);
 }
 
-function entryOf(record: LogRecord, file: number): FoundEntry {
+function toLocatedEntry(record: LogRecord, file: number): LocatedEntry {
   const entry = decodeEntry(record.data);
   const { term, index } = entry;
   const { frame, checksum } = record;
-  const content = contentOf(entry, record, file);
-  const isOutline = content !== NOTHING && content.kind !== "change";
+  const content = decodeContent(entry, record, file);
+  const isOutline = content !== NO_OP_CONTENT && content.kind !== "change";
   return { term, index, content, file, frame, checksum, record: isOutline ? copyOf(record.data) : undefined };
 }
 
-function contentOf(entry: EtcdEntry, record: LogRecord, file: number): LoggedEntry["content"] {
+function decodeContent(entry: EtcdEntry, record: LogRecord, file: number): LoggedEntry["content"] {
   const { data } = entry;
   if (entry.kind === "configuration") {
     const change = decodeConfigurationChange(entry);
     return { kind: "configuration", change: { ...change, context: copyOf(change.context) } };
   }
   const request = decodeLoggedRequest(data);
-  if (request.kind === "nothing") return NOTHING;
+  if (request.kind === "nothing") return NO_OP_CONTENT;
   if (request.kind === "member-attributes") return { kind: "attributes", data: copyOf(request.data) };
   if (!("data" in request)) return { kind: "other", request };
   const offset = record.offset + (data.byteOffset - record.data.byteOffset);

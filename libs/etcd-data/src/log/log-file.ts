@@ -26,7 +26,7 @@ export interface LogRecord {
   readonly checksum: number;
 }
 
-/** By their numbers. */
+/** The record kinds, indexed by their type number in `walpb.Record`. */
 export const LOG_RECORD_KINDS: readonly (LogRecordKind | undefined)[] = [
   undefined,
   "metadata",
@@ -39,13 +39,13 @@ export const LENGTH_BYTES = 8;
 const SECTOR_BYTES = 512;
 
 export interface LogFileOptions {
-  /** For errors. */
+  /** The file's name, for error messages. */
   readonly name: string;
   /** Only the last file may end in a torn record: etcd synced everything before it. */
   readonly isLast: boolean;
   /** The checksum at the end of the file before it. `undefined`: this is the first file, whose checksum is taken as it is. */
   readonly checksum: number | undefined;
-  /** The frame of the file with which the bytes begin. `checksum` is then the one before it. Default 0. */
+  /** The offset in the file of the frame with which the given bytes begin. `checksum` is then the checksum before that frame. The default is 0. */
   readonly start?: number;
 }
 
@@ -60,59 +60,63 @@ export function* logRecords(
   { name, isLast, checksum, start = 0 }: LogFileOptions,
 ): Generator<LogRecord, number, undefined> {
   const view = new DataView(file.buffer, file.byteOffset, file.byteLength);
-  const damaged = (at: number, what: string): DamagedLogError =>
-    new DamagedLogError(`${name}, byte ${start + at}`, what);
-  let current = checksum ?? 0;
-  let at = 0;
-  while (at + LENGTH_BYTES <= file.length) {
-    const end = frameEnd(view, at);
-    if (end === undefined) return current;
-    const length = recordLength(view, at);
-    const from = at + LENGTH_BYTES;
+  const corruptionError = (position: number, problem: string): DamagedLogError =>
+    new DamagedLogError(`${name}, byte ${start + position}`, problem);
+  let runningChecksum = checksum ?? 0;
+  let position = 0;
+  while (position + LENGTH_BYTES <= file.length) {
+    const end = frameEnd(view, position);
+    if (end === undefined) return runningChecksum;
+    const length = recordLength(view, position);
+    const from = position + LENGTH_BYTES;
     if (end > file.length) {
-      if (isLast) return current;
-      throw damaged(at, "the file ends in a record");
+      if (isLast) return runningChecksum;
+      throw corruptionError(position, "the file ends in a record");
     }
     const isTorn = (): boolean => isLast && hasEmptySector(file, { from, to: end, offset: start });
-    const record = recordIn(file.subarray(from, from + length));
+    const record = tryDecodeRecord(file.subarray(from, from + length));
     if (record === undefined) {
-      if (isTorn()) return current;
-      throw damaged(at, "a record is malformed");
+      if (isTorn()) return runningChecksum;
+      throw corruptionError(position, "a record is malformed");
     }
     const { kind, data } = record;
     if (kind === "checksum") {
-      const expected = at === 0 ? checksum : current;
+      const expected = position === 0 ? checksum : runningChecksum;
       if (expected !== undefined && record.checksum !== expected)
-        throw damaged(at, "the file does not continue the one before it");
-      current = record.checksum;
+        throw corruptionError(position, "the file does not continue the one before it");
+      runningChecksum = record.checksum;
     } else {
-      const next = crc32c(data, current);
-      if (next !== record.checksum) {
-        if (isTorn()) return current;
-        throw damaged(at, "the checksum of a record is wrong");
+      const nextChecksum = crc32c(data, runningChecksum);
+      if (nextChecksum !== record.checksum) {
+        if (isTorn()) return runningChecksum;
+        throw corruptionError(position, "the checksum of a record is wrong");
       }
       const offset = start + data.byteOffset - file.byteOffset;
-      yield { kind, data, offset, frame: start + at, checksum: current };
-      current = next;
+      yield { kind, data, offset, frame: start + position, checksum: runningChecksum };
+      runningChecksum = nextChecksum;
     }
-    at = end;
+    position = end;
   }
-  return current;
+  return runningChecksum;
 }
 
-/** @returns `undefined` if the zeros behind the last frame begin at `at`. */
-export function frameEnd(view: DataView, at: number): number | undefined {
-  const high = view.getUint32(at + 4, true);
-  if (high === 0 && view.getUint32(at, true) === 0) return undefined;
+/**
+ * Returns the offset at which a frame ends, or `undefined` if the zeros after the last frame begin at `offset`.
+ *
+ * @returns `undefined` if the zeros behind the last frame begin at `offset`.
+ */
+export function frameEnd(view: DataView, offset: number): number | undefined {
+  const high = view.getUint32(offset + 4, true);
+  if (high === 0 && view.getUint32(offset, true) === 0) return undefined;
   const padding = high >>> 31 === 1 ? (high >>> 24) & 0x7 : 0;
-  return at + LENGTH_BYTES + recordLength(view, at) + padding;
+  return offset + LENGTH_BYTES + recordLength(view, offset) + padding;
 }
 
-function recordLength(view: DataView, at: number): number {
-  return (view.getUint32(at + 4, true) & 0xff_ffff) * 2 ** 32 + view.getUint32(at, true);
+function recordLength(view: DataView, offset: number): number {
+  return (view.getUint32(offset + 4, true) & 0xff_ffff) * 2 ** 32 + view.getUint32(offset, true);
 }
 
-function recordIn(
+function tryDecodeRecord(
   bytes: Uint8Array,
 ): { readonly kind: LogRecordKind; readonly data: Uint8Array; readonly checksum: number } | undefined {
   try {

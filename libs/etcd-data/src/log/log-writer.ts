@@ -1,10 +1,10 @@
 import { crc32c, EMPTY_BYTES } from "@quorate/base";
 import { LENGTH_BYTES, LOG_RECORD_KINDS, type LogRecordKind } from "./log-file";
 
-/** A number is written as a varint. */
+/** A protobuf field: its number and its value. A numeric value is written as a varint. */
 export type MessageField = readonly [number: number, value: number | bigint | Uint8Array];
 
-/** Encodes a message of protobuf. The generated code only decodes, because every member loads it. */
+/** Encodes a protobuf message by hand. The generated code has only decoders, to keep it small, because every member loads it. */
 export function encodeFields(...fields: readonly MessageField[]): Uint8Array {
   return Buffer.concat(
     fields.flatMap(([number, value]) =>
@@ -47,7 +47,7 @@ export function fileStem(first: number, second: number): string {
 
 function varint(value: number | bigint): Uint8Array {
   const bytes: number[] = [];
-  let rest = BigInt(value);
-  for (; rest >= 0x80n; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80);
-  return Uint8Array.of(...bytes, Number(rest));
+  let remaining = BigInt(value);
+  for (; remaining >= 0x80n; remaining >>= 7n) bytes.push(Number(remaining & 0x7fn) | 0x80);
+  return Uint8Array.of(...bytes, Number(remaining));
 }

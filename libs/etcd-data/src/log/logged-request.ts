@@ -11,7 +11,7 @@ export type LoggedRequest =
   | { readonly kind: "nothing" }
   /** Name and client URLs of a member: `membershippb.ClusterMemberAttrSetRequest`. */
   | { readonly kind: "member-attributes"; readonly data: Uint8Array }
-  /** etcd keeps the members under such keys, too. */
+  /** A request of the etcd 2 API. etcd also stores its members under etcd 2 keys. */
   | V2Request
   /** A request that only later versions of etcd know. */
   | { readonly kind: "unknown"; readonly field: number };
@@ -24,9 +24,9 @@ export interface V2Request {
   readonly value: string;
   readonly isDirectory: boolean;
   readonly isRecursive: boolean;
-  /** Changes only when the key expires. */
+  /** True if the request changes only the key's expiry time. */
   readonly isRefresh: boolean;
-  /** The conditions. Empty, 0 and `undefined` mean none. */
+  /** The preconditions of a compare-and-swap. An empty string, 0 and `undefined` mean no condition. */
   readonly prevValue: string;
   readonly prevIndex: number;
   readonly prevExists: boolean | undefined;
@@ -36,10 +36,10 @@ export interface V2Request {
 }
 
 /** Requests that change keys, leases, alarms, users, roles, or whether authentication is enabled. */
-export type ChangeKind = (typeof CHANGES)[keyof typeof CHANGES];
+export type ChangeKind = (typeof CHANGE_KINDS)[keyof typeof CHANGE_KINDS];
 
-/** By the field of the request. */
-const CHANGES = {
+/** The kind of each change, by its field name in `InternalRaftRequest`. */
+const CHANGE_KINDS = {
   put: "put",
   deleteRange: "delete-range",
   txn: "txn",
@@ -60,10 +60,15 @@ const CHANGES = {
   roleGrantPermission: "role-grant-permission",
   roleRevokePermission: "role-revoke-permission",
 } as const satisfies Partial<Record<keyof etcdlog.Request, string>>;
-/** In a request of etcd 2, this text is where other requests have a message. */
+/** The methods of the etcd 2 API. An etcd 2 request has one of these strings in the field where an `InternalRaftRequest` has a nested message. */
 const V2_METHODS: readonly string[] = ["GET", "PUT", "POST", "DELETE", "QGET", "SYNC", "HEAD"];
 
-/** @param data The data of a normal entry. Empty: a new leader wrote it. @throws {DecodeError} */
+/**
+ * Decodes the request in a normal log entry.
+ *
+ * @param data The entry's data. It is empty in the entry that a new leader writes.
+ * @throws {DecodeError}
+ */
 export function decodeLoggedRequest(data: Uint8Array): LoggedRequest {
   const reader = Reader.create(data);
   reader.discardUnknown = false;
@@ -72,39 +77,44 @@ export function decodeLoggedRequest(data: Uint8Array): LoggedRequest {
     { decode: () => etcdlog.Request.decode(reader) },
     data,
   );
-  // A message has only those fields of its own that were in the bytes.
+  // A decoded message has own properties only for the fields that were present in the bytes.
   const field = Object.keys(request).find((name) => name !== "id" && name !== "header");
-  if (field === "v2") return v2Request(V2_METHODS.includes(textOf(request.v2)) ? data : request.v2);
+  if (field === "v2") return decodeV2Request(V2_METHODS.includes(textOf(request.v2)) ? data : request.v2);
   if (field === "memberAttributes") return { kind: "member-attributes", data: request.memberAttributes };
-  if (field !== undefined && isChange(field)) return { kind: CHANGES[field], data: request[field] };
+  if (field !== undefined && isChange(field)) return { kind: CHANGE_KINDS[field], data: request[field] };
   const unknown = field === undefined ? request.$unknowns?.[0] : undefined;
   return unknown ? { kind: "unknown", field: Reader.create(unknown).uint32() >>> 3 } : { kind: "nothing" };
 }
 
-function isChange(field: string): field is keyof typeof CHANGES {
-  return field in CHANGES;
+function isChange(field: string): field is keyof typeof CHANGE_KINDS {
+  return field in CHANGE_KINDS;
 }
 
 /** The user who sent a request, while authentication was on. */
 export interface LoggedCaller {
-  /** Empty: nobody had logged in. */
+  /** The user name. It is empty if the sender had not logged in. */
   readonly user: string;
   /** The auth revision by which the user had logged in. */
   readonly authRevision: number;
 }
 
-/** @param data The data of a normal entry. @throws {DecodeError} */
+/**
+ * Decodes the sender of the request in a normal log entry.
+ *
+ * @param data The entry's data.
+ * @throws {DecodeError}
+ */
 export function decodeLoggedCaller(data: Uint8Array): LoggedCaller {
   const { header } = decodeMessage("InternalRaftRequest", etcdlog.Request, data);
   return { user: header?.user ?? "", authRevision: saturatingNumber(header?.authRevision ?? 0) };
 }
 
-function v2Request(bytes: Uint8Array): V2Request {
+function decodeV2Request(bytes: Uint8Array): V2Request {
   const request = decodeMessage("Request", etcdlog.V2Request, bytes);
   const { method, path, value, isDirectory, isRecursive, isRefresh, prevValue } = request;
-  const [expiresAt = 0, time = 0] = [request.expiration, request.time].map(
-    (nanoseconds) => Number(unsignedId(nanoseconds)) / 1e6,
-  );
+  const toMilliseconds = (nanoseconds: typeof request.time): number => Number(unsignedId(nanoseconds)) / 1e6;
+  const expiresAt = toMilliseconds(request.expiration);
+  const time = toMilliseconds(request.time);
   return {
     kind: "v2",
     method,

@@ -21,9 +21,9 @@ export interface EtcdConfigurationChange {
   readonly context: Uint8Array;
 }
 
-/** Configuration changes with several members at once, which etcd never writes. */
+/** The entry type of configuration changes with several members at once (`EntryConfChangeV2`), which etcd never writes. */
 const ENTRY_CONFIGURATION_V2 = 2;
-const CHANGES = ["add-voter", "remove", "update", "add-learner"] as const;
+const CONFIGURATION_CHANGE_KINDS = ["add-voter", "remove", "update", "add-learner"] as const;
 
 /** @throws {DecodeError} */
 export function decodeEntry(bytes: Uint8Array): EtcdEntry {
@@ -44,20 +44,33 @@ export class UnknownEntryError extends Error {
   }
 }
 
-/** @throws {DecodeError} @throws {UnknownEntryError} */
+/**
+ * Decodes the `raftpb.ConfChange` in a configuration entry.
+ *
+ * @throws {DecodeError}
+ * @throws {UnknownEntryError}
+ */
 export function decodeConfigurationChange({ index, data }: EtcdEntry): EtcdConfigurationChange {
   const { type, memberId, context } = decodeMessage("ConfChange", etcdlog.ConfigurationChange, data);
-  const kind = CHANGES[type];
+  const kind = CONFIGURATION_CHANGE_KINDS[type];
   if (kind === undefined) throw new UnknownEntryError(index);
   return { kind, memberId: unsignedId(memberId), context };
 }
 
-/** @returns The last committed index that the member knew. @throws {DecodeError} */
+/**
+ * Decodes a `HardState`, and returns its commit index.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeCommit(bytes: Uint8Array): number {
   return saturatingNumber(decodeMessage("HardState", etcdlog.HardState, bytes).commit);
 }
 
-/** The ids at the head of each log file. @throws {DecodeError} */
+/**
+ * Decodes the member id and cluster id at the start of each WAL file.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeLogMetadata(bytes: Uint8Array): {
   readonly memberId: bigint;
   readonly clusterId: bigint;
@@ -66,7 +79,11 @@ export function decodeLogMetadata(bytes: Uint8Array): {
   return { memberId: unsignedId(memberId), clusterId: unsignedId(clusterId) };
 }
 
-/** The position in a log record about a snapshot. @throws {DecodeError} */
+/**
+ * Decodes a WAL record about a snapshot, and returns the snapshot's term and index.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeSnapshotRecord(bytes: Uint8Array): EtcdEntryId {
   return entryIdOf(decodeMessage("Snapshot", etcdlog.SnapshotRecord, bytes));
 }

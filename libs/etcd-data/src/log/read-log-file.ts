@@ -7,17 +7,17 @@ const BLOCK_BYTES = 1024 * 1024;
 /** Reads a file of the log from the frame at `offset` on. Most of the zeros behind the last frame are left out. */
 export function readLogFile(path: string, offset: number): Uint8Array {
   using file = new InputFile(path);
-  // Memory that is never written costs nothing.
+  // The buffer has the size of the whole file, but the operating system commits only the pages that are written.
   const bytes = new Uint8Array(Math.max(file.size - offset, 0));
   const view = viewOf(bytes);
-  let filled = 0;
-  for (let at: number | undefined = 0; at !== undefined; at = frameEnd(view, at)) {
-    if (at + LENGTH_BYTES > filled)
-      filled += file.readInto(
-        bytes.subarray(filled, Math.min(at + BLOCK_BYTES, bytes.length)),
-        offset + filled,
+  let bytesRead = 0;
+  for (let frameOffset: number | undefined = 0; frameOffset !== undefined; frameOffset = frameEnd(view, frameOffset)) {
+    if (frameOffset + LENGTH_BYTES > bytesRead)
+      bytesRead += file.readInto(
+        bytes.subarray(bytesRead, Math.min(frameOffset + BLOCK_BYTES, bytes.length)),
+        offset + bytesRead,
       );
-    if (at + LENGTH_BYTES > filled) break;
+    if (frameOffset + LENGTH_BYTES > bytesRead) break;
   }
-  return bytes.subarray(0, filled);
+  return bytes.subarray(0, bytesRead);
 }

@@ -6,6 +6,7 @@ import { entryIdOf, type EtcdEntryId } from "./raft-messages";
 
 /** A file `TERM-INDEX.snap` of etcd. It holds the members and the keys of etcd 2 at an index. All other keys are in the database. */
 export interface EtcdSnapshotFile {
+  /** The term and index of the last entry that the snapshot covers. */
   readonly at: EtcdEntryId;
   /** JSON text. Empty in versions of etcd without the store of etcd 2. */
   readonly store: Uint8Array;
@@ -13,7 +14,12 @@ export interface EtcdSnapshotFile {
   readonly learners: readonly bigint[];
 }
 
-/** @param name For errors. @throws {DamagedLogError} */
+/**
+ * Decodes a `.snap` file, and verifies its checksum.
+ *
+ * @param name The file's name, for error messages.
+ * @throws {DamagedLogError}
+ */
 export function decodeSnapshotFile(name: string, file: Uint8Array): EtcdSnapshotFile {
   try {
     const { checksum, data } = decodeMessage("SnapshotFile", etcdlog.SnapshotFile, file);

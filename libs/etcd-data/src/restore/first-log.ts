@@ -26,12 +26,12 @@ export interface NamedFile {
 const ENTRY_CONFIGURATION = 1;
 const ADD_VOTER = 0;
 
-/** The log of a restored cluster has one entry for each member. */
+/** Returns the term and index at which a restored cluster starts. Its log has one entry for each member. */
 export function restoredPosition({ members }: RestoredCluster): EtcdEntryId {
   return { term: 1, index: members.length };
 }
 
-/** Returns the log and the snapshot file that name the members (etcd: etcdutl/snapshot/v3_snapshot.go). */
+/** Builds the initial WAL file and snapshot file of a restored member, which list the members (etcd: etcdutl/snapshot/v3_snapshot.go). */
 export function firstLog(cluster: RestoredCluster): {
   readonly log: NamedFile;
   readonly snapshot: NamedFile;
@@ -43,18 +43,18 @@ export function firstLog(cluster: RestoredCluster): {
   const frames = [
     ...writer.head(cluster),
     writer.frame("snapshot", encodeFields([1, 0], [2, 0])),
-    ...members.map((member, at) => {
+    ...members.map((member, memberIndex) => {
       const change = encodeFields([2, ADD_VOTER], [3, member.id], [4, utf8(memberText(member))]);
       return writer.frame(
         "entry",
-        encodeFields([1, ENTRY_CONFIGURATION], [2, term], [3, at + 1], [4, change]),
+        encodeFields([1, ENTRY_CONFIGURATION], [2, term], [3, memberIndex + 1], [4, change]),
       );
     }),
     writer.frame("state", encodeFields([1, term], [2, members[0]!.id], [3, index])),
     writer.frame("snapshot", encodeFields([1, index], [2, term], [3, voters])),
   ];
   const position = encodeFields([1, voters], [2, index], [3, term]);
-  const snapshot = encodeFields([1, utf8(v2StoreText(members))], [2, position]);
+  const snapshot = encodeFields([1, utf8(encodeV2Store(members))], [2, position]);
   return {
     log: { name: `${fileStem(0, 0)}.wal`, bytes: Buffer.concat(frames) },
     snapshot: {
@@ -64,8 +64,8 @@ export function firstLog(cluster: RestoredCluster): {
   };
 }
 
-/** Before 3.6, etcd reads its members from the store of etcd 2. */
-function v2StoreText(members: readonly RestoredMember[]): string {
+/** Encodes the etcd 2 store with the members as JSON. Before 3.6, etcd reads its members from that store. */
+function encodeV2Store(members: readonly RestoredMember[]): string {
   const directory = (path: string, children: Readonly<Record<string, object>>): object => ({
     Path: path,
     Value: "",
@@ -77,9 +77,9 @@ function v2StoreText(members: readonly RestoredMember[]): string {
     const raftAttributes = { Path: `${path}/raftAttributes`, Value: value, Children: null };
     return [hexId(id), directory(path, { raftAttributes })];
   });
-  const own = directory("/0", { members: directory("/0/members", Object.fromEntries(nodes)) });
+  const clusterDirectory = directory("/0", { members: directory("/0/members", Object.fromEntries(nodes)) });
   return JSON.stringify({
-    Root: directory("/", { 0: own, 1: directory("/1", {}) }),
+    Root: directory("/", { 0: clusterDirectory, 1: directory("/1", {}) }),
     CurrentIndex: members.length,
   });
 }

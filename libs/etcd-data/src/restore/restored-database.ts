@@ -8,7 +8,7 @@ import { revisionKey } from "../rows/revision-key";
 import { restoredPosition, type RestoredCluster } from "./first-log";
 
 export interface RestoreRequest extends RestoredCluster {
-  /** Is added to the revision, and all history before the new revision counts as compacted. 0: both stay as they are. */
+  /** The amount that is added to the revision. All history before the new revision then counts as compacted. 0 changes neither. */
   readonly revisionBump: number;
 }
 
@@ -29,20 +29,20 @@ export function writeRestoredDatabase(
     for (const rows of parts) for (const { key, value } of rows) writer.put(key, value);
   };
   const main = revisionsOf(reader).revision + request.revisionBump;
-  const bumped = request.revisionBump > 0 ? [revisionKey({ main, sub: 0, isTombstone: false })] : [];
+  const bumpedRevisionKeys = request.revisionBump > 0 ? [revisionKey({ main, sub: 0, isTombstone: false })] : [];
   const { index, term } = restoredPosition(request);
   const meta = [
     ...reader.rowsOf(META),
     { key: EtcdMeta.CONSISTENT_INDEX, value: bigEndian(index) },
     { key: EtcdMeta.TERM, value: bigEndian(term) },
     { key: EtcdMeta.CONF_STATE, value: configurationValue(request.members.map(({ id }) => id)) },
-    ...bumped.map((value) => ({ key: EtcdMeta.SCHEDULED_COMPACTION, value })),
+    ...bumpedRevisionKeys.map((value) => ({ key: EtcdMeta.SCHEDULED_COMPACTION, value })),
   ];
   write(META, lastOfEachKey(meta));
   write(
     KEY,
     reader.bucket(KEY)!.rows(),
-    bumped.map((key) => ({ key, value: EMPTY_BYTES })),
+    bumpedRevisionKeys.map((key) => ({ key, value: EMPTY_BYTES })),
   );
   write(MEMBERS, memberRows(request.members));
   write(MEMBERS_REMOVED);
@@ -54,5 +54,5 @@ export function writeRestoredDatabase(
 
 function lastOfEachKey(rows: readonly Row[]): Row[] {
   const byKey = new Map(rows.map((row) => [binaryString(row.key), row]));
-  return [...byKey.values()].sort((one, other) => compareBytes(one.key, other.key));
+  return [...byKey.values()].sort((a, b) => compareBytes(a.key, b.key));
 }

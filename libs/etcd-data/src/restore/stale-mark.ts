@@ -1,51 +1,56 @@
 /**
- * The mark in a database of etcd that Quorate has taken over. Such a file lacks every write since, but runbooks offer it as a backup.
+ * The stale marker: a text that is written into an etcd database when Quorate takes it over. Such a file lacks every later write, but runbooks suggest it as a backup.
  *
- * The mark must go with every copy, and survive etcd's own `etcdutl snapshot restore`. And etcd must still be able to go on from the file, for
- * the way back. So no page that etcd uses is changed: the mark lies at least a mebibyte behind the last one. A restore copies the whole
- * file and adds only a few pages. The unused rest of a meta page would not do, because every commit clears it.
+ * The marker must be part of every copy, and survive etcd's own `etcdutl snapshot restore`. And etcd must still be able to start from the file, for a rollback. So no page that etcd uses is changed: the marker lies at least a mebibyte after the last one. A restore copies the whole file and adds only a few pages. The unused remainder of a meta page would not do, because every commit clears it.
  *
- * An etcd that goes on from the file leaves the mark there until it needs the room. So the mark names the state that it is about.
+ * An etcd that runs on the file again leaves the marker there until it needs the space. So the marker includes the transaction and the revision at which it was written.
  */
 import { equalBytes, readUint64, utf8, writeUint64 } from "@quorate/base";
 import type { DatabaseReader } from "../bbolt/database-reader";
 import type { ReadAt } from "../file/read-at";
 import { EtcdHistory, revisionsOf } from "../rows/etcd-rows";
 
-const TEXT = utf8("Quorate has taken over this database. It lacks all writes since.");
+const MARKER_TEXT = utf8("Quorate has taken over this database. It lacks all writes since.");
 const MEBIBYTE = 1024 * 1024;
-/** A file that grows by the mark must not get the size of a snapshot with its digest. */
-const MARK_BYTES = 4096;
+/** The size of the marker. It is a multiple of 512, because otherwise the file's size could look like that of a snapshot with a digest. */
+const MARKER_BYTES = 4096;
 
 /**
- * - "left-behind": it is the marked file, or a copy of it.
- * - "same-keys": a program of etcd has opened it since, and no key has changed. A restore does that.
+ * How a database with a stale marker relates to the file that Quorate took over.
+ *
+ * - "left-behind": it is that file, or a copy of it.
+ * - "same-keys": an etcd program has opened it since, but no key has changed. A restore does that.
  */
 export type Staleness = "left-behind" | "same-keys";
 
-/** Returns what to write where. */
+/** Returns the stale marker for this database, and the file offset at which to write it. */
 export function staleMarkFor(reader: DatabaseReader): {
   readonly offset: number;
   readonly bytes: Uint8Array;
 } {
-  const bytes = new Uint8Array(MARK_BYTES);
-  bytes.set(TEXT);
-  writeUint64(bytes, TEXT.length, reader.meta.transaction);
-  writeUint64(bytes, TEXT.length + 8, revisionsOf(reader).revision);
+  const bytes = new Uint8Array(MARKER_BYTES);
+  bytes.set(MARKER_TEXT);
+  writeUint64(bytes, MARKER_TEXT.length, reader.meta.transaction);
+  writeUint64(bytes, MARKER_TEXT.length + 8, revisionsOf(reader).revision);
   return { offset: firstFreeOffset(reader) + MEBIBYTE, bytes };
 }
 
-/** @returns `undefined` if there is no mark, or if etcd has changed keys since. @throws {DamagedDatabaseError} */
+/**
+ * Checks whether the database has a stale marker that still applies.
+ *
+ * @returns `undefined` if there is no marker, or if etcd has changed keys since.
+ * @throws {DamagedDatabaseError}
+ */
 export function stalenessOf(reader: DatabaseReader, readAt: ReadAt): Staleness | undefined {
-  // The later place comes first. The earlier one may have the mark of a former takeover.
-  const mark = [MEBIBYTE, 0]
-    .map((gap) => readAt(firstFreeOffset(reader) + gap, TEXT.length + 16))
-    .find((bytes) => bytes.length === TEXT.length + 16 && equalBytes(bytes.subarray(0, TEXT.length), TEXT));
-  if (mark === undefined) return undefined;
-  if (readUint64(mark, TEXT.length) === reader.meta.transaction) return "left-behind";
-  const later = new EtcdHistory(reader).changes(readUint64(mark, TEXT.length + 8) + 1);
+  // The higher offset is tried first, because the lower one may have the marker of an earlier takeover.
+  const marker = [MEBIBYTE, 0]
+    .map((gap) => readAt(firstFreeOffset(reader) + gap, MARKER_TEXT.length + 16))
+    .find((bytes) => bytes.length === MARKER_TEXT.length + 16 && equalBytes(bytes.subarray(0, MARKER_TEXT.length), MARKER_TEXT));
+  if (marker === undefined) return undefined;
+  if (readUint64(marker, MARKER_TEXT.length) === reader.meta.transaction) return "left-behind";
+  const laterChanges = new EtcdHistory(reader).changes(readUint64(marker, MARKER_TEXT.length + 8) + 1);
   // `--bump-revision` adds a revision without a key.
-  return later.some(({ stored }) => stored.key.length > 0) ? undefined : "same-keys";
+  return laterChanges.some(({ stored }) => stored.key.length > 0) ? undefined : "same-keys";
 }
 
 function firstFreeOffset({ meta: { highWater, pageBytes } }: DatabaseReader): number {

@@ -11,14 +11,14 @@ interface StoredMember {
 /** Returns the rows of the bucket `members`, in the order of their keys. */
 export function memberRows(members: readonly StoredMember[]): Row[] {
   return members
-    .toSorted((one, other) => (hexId(one.id) < hexId(other.id) ? -1 : 1))
+    .toSorted((a, b) => (hexId(a.id) < hexId(b.id) ? -1 : 1))
     .map((member) => ({ key: utf8(hexId(member.id)), value: utf8(memberText(member)) }));
 }
 
 /** Encodes a member as etcd does. The id is written by hand, since a JavaScript number can't hold 64 bits. */
 export function memberText({ id, name, peerUrls, clientUrls }: StoredMember): string {
-  const rest = JSON.stringify({ peerURLs: peerUrls, name, clientURLs: clientUrls });
-  return `{"id":${BigInt.asUintN(64, id)},${rest.slice(1)}`;
+  const otherFields = JSON.stringify({ peerURLs: peerUrls, name, clientURLs: clientUrls });
+  return `{"id":${BigInt.asUintN(64, id)},${otherFields.slice(1)}`;
 }
 
 /** Encodes Raft's configuration for the bucket `meta`. */

@@ -8,18 +8,26 @@ import { type EtcdLease, decodeLeaseRow } from "./lease-row";
 import { type EtcdRevision, revisionKey, revisionOfKey } from "./revision-key";
 import { DamagedDatabaseError } from "../file/errors";
 
-/** Reads the users and roles of an etcd database. @throws {DamagedDatabaseError} */
+/**
+ * Reads the users and roles of an etcd database.
+ *
+ * @throws {DamagedDatabaseError}
+ */
 export function etcdAuthRows(reader: DatabaseReader): EtcdAuthRows {
-  const rowsOf = (bucket: Uint8Array): EtcdAuthRows["auth"] =>
+  const copyRows = (bucket: Uint8Array): EtcdAuthRows["auth"] =>
     reader.rowsOf(bucket).map(({ key, value }) => ({ key: copyOf(key), value: copyOf(value) }));
   return {
-    auth: rowsOf(EtcdBucket.AUTH),
-    users: rowsOf(EtcdBucket.AUTH_USERS),
-    roles: rowsOf(EtcdBucket.AUTH_ROLES),
+    auth: copyRows(EtcdBucket.AUTH),
+    users: copyRows(EtcdBucket.AUTH_USERS),
+    roles: copyRows(EtcdBucket.AUTH_ROLES),
   };
 }
 
-/** Reads the quotas of a snapshot that Quorate has made. @throws {DamagedDatabaseError | DecodeError} */
+/**
+ * Reads the quotas of a snapshot that Quorate has written.
+ *
+ * @throws {DamagedDatabaseError | DecodeError}
+ */
 export function quotasIn(reader: DatabaseReader): QuotaDefinition[] {
   return reader.rowsOf(QUOTA_BUCKET).flatMap(({ value }) => {
     const command = decodeQuotaCommand(copyOf(value));
@@ -31,17 +39,29 @@ export function etcdLeases(reader: DatabaseReader): EtcdLease[] {
   return reader.rowsOf(EtcdBucket.LEASE).map(({ value }) => decodeLeaseRow(value));
 }
 
-/** Returns the ids of the members, in hexadecimal. A database has no cluster id. @throws {DamagedDatabaseError} */
+/**
+ * Returns the ids of the members, in hexadecimal. A database has no cluster id.
+ *
+ * @throws {DamagedDatabaseError}
+ */
 export function etcdMemberIds(reader: DatabaseReader): string[] {
   return reader.rowsOf(EtcdBucket.MEMBERS).map(({ key }) => textOf(key));
 }
 
-/** Reads the history of an etcd database, by revision. @throws {DamagedDatabaseError | DecodeError} */
+/**
+ * Reads the history of an etcd database, by revision.
+ *
+ * @throws {DamagedDatabaseError | DecodeError}
+ */
 export function etcdChanges(reader: DatabaseReader): Generator<EtcdChange> {
   return new EtcdHistory(reader).changes();
 }
 
-/** The compact revision is -1 if there was no compaction. @throws {DamagedDatabaseError} This is not a database of etcd. */
+/**
+ * Reads the current revision and the compact revision. The compact revision is -1 if there was no compaction.
+ *
+ * @throws {DamagedDatabaseError} This is not a database of etcd.
+ */
 export function revisionsOf(reader: DatabaseReader): {
   readonly revision: number;
   readonly compactRevision: number;
@@ -54,6 +74,7 @@ export function revisionsOf(reader: DatabaseReader): {
   return { revision: Math.max(new EtcdHistory(reader).lastRevision(), compactRevision), compactRevision };
 }
 
+/** A put or delete in etcd's history: one row of the bucket `key`. */
 export interface EtcdChange extends EtcdRevision {
   readonly stored: mvccpb.KeyValue;
   /** The row as etcd hashes it. */
@@ -71,25 +92,29 @@ export class EtcdHistory {
     this.#bucket = bucket;
   }
 
-  /** By revision, from (`main`, `sub`) on. @throws {DecodeError} */
+  /**
+   * Yields the changes in revision order, from (`main`, `sub`) on.
+   *
+   * @throws {DecodeError}
+   */
   *changes(main = 0, sub = 0): Generator<EtcdChange> {
     const from = main === 0 && sub === 0 ? undefined : revisionKey({ main, sub, isTombstone: false });
     for (const row of this.#bucket.rows(from)) {
-      const { main, sub, isTombstone } = revisionOf(row.key);
+      const { main, sub, isTombstone } = parseRevisionOrThrow(row.key);
       yield { main, sub, isTombstone, row, stored: decodeMessage("KeyValue", mvccpb.KeyValue, row.value) };
     }
   }
 
   /**
-   * Returns the chosen keys as they were at a revision, in key order. It holds their names in memory, but only one value at a time.
+   * Returns the selected keys as they were at a revision, in key order. It holds their names in memory, but only one value at a time.
    *
    * @param revision Must not be compacted.
    */
-  *keysAt(revision: number, isChosen: (key: Uint8Array) => boolean): Generator<mvccpb.KeyValue> {
+  *keysAt(revision: number, isSelected: (key: Uint8Array) => boolean): Generator<mvccpb.KeyValue> {
     const lastPuts = new Map<string, { readonly main: number; readonly sub: number }>();
     for (const { main, sub, isTombstone, stored } of this.changes()) {
       if (main > revision) break;
-      if (!isChosen(stored.key)) continue;
+      if (!isSelected(stored.key)) continue;
       if (isTombstone) lastPuts.delete(binaryString(stored.key));
       else lastPuts.set(binaryString(stored.key), { main, sub });
     }
@@ -100,19 +125,19 @@ export class EtcdHistory {
     }
   }
 
-  /** 0 if there is no change. */
+  /** Returns the revision of the last change, or 0 if there is none. */
   lastRevision(): number {
     const key = this.#bucket.lastKey();
-    return key === undefined ? 0 : revisionOf(key).main;
+    return key === undefined ? 0 : parseRevisionOrThrow(key).main;
   }
 
-  /** Estimates which share of the history comes before a revision, from 0 to 1. */
+  /** Estimates the fraction of the history that comes before a revision, from 0 to 1. */
   shareBefore(main: number): number {
     return this.#bucket.shareBefore(revisionKey({ main, sub: 0, isTombstone: false }));
   }
 }
 
-function revisionOf(key: Uint8Array): EtcdRevision {
+function parseRevisionOrThrow(key: Uint8Array): EtcdRevision {
   const revision = revisionOfKey(key);
   if (revision === undefined)
     throw new DamagedDatabaseError("bucket key", "one of its keys is not a revision");

@@ -30,7 +30,7 @@ export const EtcdMeta = {
   FINISHED_COMPACTION: utf8("finishedCompactRev"),
 } as const;
 
-/** In a snapshot, the SHA-256 of the database follows the database. So the file's size tells if there is one. */
+/** The size of the SHA-256 digest that follows the database in a snapshot. The file's size shows whether there is one. */
 export const SNAPSHOT_DIGEST_BYTES = 32;
 const BLOCK_BYTES = 512;
 

@@ -24,7 +24,7 @@ export function revisionKey({ main, sub, isTombstone }: EtcdRevision): Uint8Arra
   return key;
 }
 
-/** `undefined` if `key` has another format. */
+/** Decodes a key of the bucket `key`. Returns `undefined` if it has another format. */
 export function revisionOfKey(key: Uint8Array): EtcdRevision | undefined {
   const isTombstone = key.length === REVISION_BYTES + 1 && key[REVISION_BYTES] === TOMBSTONE;
   if ((key.length !== REVISION_BYTES && !isTombstone) || key[8] !== SEPARATOR) return undefined;

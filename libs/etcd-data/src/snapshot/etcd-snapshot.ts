@@ -41,13 +41,13 @@ const PENDING_BYTES_MAX = 1024 * 1024;
  * revision), `lease`, `latest`, `history`, `event`.
  *
  * etcd stores changes by revision. Changes after the compaction have that order already. Older versions are stored by key and
- * without sub revisions, so {@link KeptVersions} sorts them.
+ * without sub revisions, so {@link RetainedVersionWriter} sorts them.
  */
 export class EtcdSnapshot implements AsyncDisposable {
   readonly #writer: DatabaseWriter;
-  readonly #kept: KeptVersions;
+  readonly #retainedVersions: KeptVersions;
   readonly #meta = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
-  readonly #history = new KeptInHistory();
+  readonly #historyFilter = new KeptInHistory();
   #state: StateMachine | undefined;
   #stage: "meta" | "leases" | "values" | "changes" = "meta";
 
@@ -56,14 +56,14 @@ export class EtcdSnapshot implements AsyncDisposable {
     private readonly dependencies: { readonly file: SpoolFile },
   ) {
     this.#writer = new DatabaseWriter({ write: (offset, bytes) => dependencies.file.write(offset, bytes) });
-    this.#kept = new KeptVersions(
+    this.#retainedVersions = new KeptVersions(
       { directory: options.directory, runBytesMax: options.sortBytesMax },
-      { put: (key, value) => this.#writer.put(key, value), relieve: () => this.#relieve() },
+      { put: (key, value) => this.#writer.put(key, value), relieve: () => this.#flushIfFull() },
     );
   }
 
   /**
-   * Adds rows and keeps their bytes.
+   * Adds rows of the member's state. Their bytes are not copied, so the caller must not reuse them.
    *
    * @throws {UnsupportedVersionError} A newer build wrote the rows.
    */
@@ -75,21 +75,25 @@ export class EtcdSnapshot implements AsyncDisposable {
         if (section.column === "event" && this.#stage !== "changes") {
           this.#beginValues();
           const kv = valueBefore(key, value, this.#compactRevision());
-          if (kv !== undefined) await this.#kept.addValue(kv);
+          if (kv !== undefined) await this.#retainedVersions.addValue(kv);
           if (changesAfter(key, value, this.#compactRevision()).length === 0) continue;
           await this.#beginChanges();
         }
         this.#addRow(section.column, key, value);
       }
     }
-    await this.#kept.relieve();
-    await this.#relieve();
+    await this.#retainedVersions.relieve();
+    await this.#flushIfFull();
   }
 
-  /** Writes the rest. @returns The size of the database in bytes. */
+  /**
+   * Writes the remaining buckets, and completes the file.
+   *
+   * @returns The size of the database in bytes.
+   */
   async end(): Promise<number> {
     if (this.#stage !== "changes") await this.#beginChanges();
-    const { position, membership } = this.#knownState();
+    const { position, membership } = this.#loadState();
     this.#writeMeta(position, membership);
     this.#writer.beginBucket(EtcdBucket.MEMBERS);
     for (const { key, value } of memberRows(membership.members)) this.#writer.put(key, value);
@@ -103,7 +107,7 @@ export class EtcdSnapshot implements AsyncDisposable {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return this.#kept[Symbol.asyncDispose]();
+    return this.#retainedVersions[Symbol.asyncDispose]();
   }
 
   #addRow(column: string, key: Uint8Array, value: Uint8Array): void {
@@ -127,15 +131,15 @@ export class EtcdSnapshot implements AsyncDisposable {
         return this.#writer.put(leaseKey(lease.id), encodeLeaseRow(row));
       }
       case "latest":
-        return this.#keep(keptInLatest(key, value, this.#compactRevision()));
+        return this.#retain(keptInLatest(key, value, this.#compactRevision()));
       case "history":
-        return this.#history
+        return this.#historyFilter
           .add(key, value, this.#compactRevision())
-          .forEach((version) => this.#keep(version));
+          .forEach((version) => this.#retain(version));
       case "event":
         for (const event of changesAfter(key, value, this.#compactRevision())) {
-          const at = revisionKey({ main: event.main, sub: event.sub, isTombstone: event.kind === "delete" });
-          this.#writer.put(at, storedChange(event));
+          const changeKey = revisionKey({ main: event.main, sub: event.sub, isTombstone: event.kind === "delete" });
+          this.#writer.put(changeKey, storedChange(event));
         }
         return;
       default:
@@ -143,8 +147,8 @@ export class EtcdSnapshot implements AsyncDisposable {
     }
   }
 
-  #keep(version: StoredVersion | undefined): void {
-    if (version !== undefined) this.#kept.add(version);
+  #retain(version: StoredVersion | undefined): void {
+    if (version !== undefined) this.#retainedVersions.add(version);
   }
 
   #beginLeases(): void {
@@ -154,7 +158,7 @@ export class EtcdSnapshot implements AsyncDisposable {
 
   #beginValues(): void {
     if (this.#stage === "values") return;
-    for (const version of this.#history.end()) this.#keep(version);
+    for (const version of this.#historyFilter.end()) this.#retain(version);
     if (this.#stage === "meta") this.#beginLeases();
     this.#stage = "values";
     this.#writer.beginBucket(EtcdBucket.KEY);
@@ -163,7 +167,7 @@ export class EtcdSnapshot implements AsyncDisposable {
   async #beginChanges(): Promise<void> {
     this.#beginValues();
     this.#stage = "changes";
-    await this.#kept.end();
+    await this.#retainedVersions.end();
   }
 
   #writeMeta(position: StateMachine["position"], { configuration }: Membership): void {
@@ -181,7 +185,7 @@ export class EtcdSnapshot implements AsyncDisposable {
   }
 
   #writeAuth(): void {
-    const { auth, users, roles } = encodeEtcdAuth(this.#knownState().auth);
+    const { auth, users, roles } = encodeEtcdAuth(this.#loadState().auth);
     const buckets = [
       [EtcdBucket.AUTH, auth],
       [EtcdBucket.AUTH_USERS, users],
@@ -196,20 +200,20 @@ export class EtcdSnapshot implements AsyncDisposable {
   #writeQuotas(): void {
     const quotas = storedQuotas(this.#meta);
     if (quotas.length > 0) this.#writer.beginBucket(QUOTA_BUCKET);
-    for (const [at, quota] of quotas.entries())
-      this.#writer.put(bigEndian(at), copyOf(encodeQuotaCommand({ action: "set", ...quota })));
+    for (const [index, quota] of quotas.entries())
+      this.#writer.put(bigEndian(index), copyOf(encodeQuotaCommand({ action: "set", ...quota })));
   }
 
   #compactRevision(): Revision {
-    return this.#knownState().position.compactRevision;
+    return this.#loadState().position.compactRevision;
   }
 
   /** Returns the state described by the `meta` rows. Call it only after the last of them. */
-  #knownState(): StateMachine {
+  #loadState(): StateMachine {
     return (this.#state ??= new StateMachine({}, { view: this.#meta }));
   }
 
-  async #relieve(): Promise<void> {
+  async #flushIfFull(): Promise<void> {
     if (this.dependencies.file.pendingBytes >= PENDING_BYTES_MAX) await this.dependencies.file.flush();
   }
 }

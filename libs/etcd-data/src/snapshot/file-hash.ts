@@ -7,15 +7,14 @@ import { EtcdBucket } from "../rows/etcd-schema";
 export interface FileHash {
   readonly hash: number;
   readonly hashRevision: number;
-  /** -1: there was no compaction. */
+  /** The compact revision, or -1 if there was no compaction. */
   readonly compactRevision: number;
 }
 
 /**
- * Computes the HashKV that an etcd with this database would answer. It covers the changes after the compact revision, and of the others
- * those that are still current at the revision of the hash. It holds the names of all keys in memory.
+ * Computes the HashKV that an etcd with this database would return. The hash covers the changes after the compact revision, and those earlier changes that are still current at the hashed revision. The names of all keys are kept in memory.
  *
- * @param upTo 0: the newest revision.
+ * @param upTo The revision to hash. 0 means the newest revision.
  * @throws {DamagedDatabaseError | DecodeError}
  */
 export function fileHash(reader: DatabaseReader, upTo: number): FileHash | "compacted" | "future" {
@@ -24,16 +23,16 @@ export function fileHash(reader: DatabaseReader, upTo: number): FileHash | "comp
   const hashRevision = upTo || newest;
   if (hashRevision < compactRevision) return "compacted";
   if (hashRevision > newest) return "future";
-  const current = new Map<string, number>();
+  const modRevisionByKey = new Map<string, number>();
   for (const { stored, main, isTombstone } of changesUpTo(reader, hashRevision)) {
-    if (isTombstone) current.delete(binaryString(stored.key));
-    else current.set(binaryString(stored.key), main);
+    if (isTombstone) modRevisionByKey.delete(binaryString(stored.key));
+    else modRevisionByKey.set(binaryString(stored.key), main);
   }
   let hash = crc32c(EtcdBucket.KEY);
   for (const { stored, main, isTombstone, row } of changesUpTo(reader, hashRevision)) {
     // If no key exists, etcd hashes all versions that a compaction has left.
-    const isKept = !isTombstone && (current.size === 0 || current.get(binaryString(stored.key)) === main);
-    if (main > compactRevision || isKept) hash = crc32c(row.value, crc32c(row.key, hash));
+    const isRetained = !isTombstone && (modRevisionByKey.size === 0 || modRevisionByKey.get(binaryString(stored.key)) === main);
+    if (main > compactRevision || isRetained) hash = crc32c(row.value, crc32c(row.key, hash));
   }
   return { hash, hashRevision, compactRevision };
 }

@@ -7,12 +7,16 @@ export interface SnapshotStatus {
   /** CRC-32C of the names of all buckets and their rows. */
   readonly hash: number;
   readonly revision: number;
-  /** The rows of all buckets, so each version of a key counts. */
+  /** The number of rows in all buckets, so each version of a key counts. */
   readonly totalKey: number;
   readonly totalSize: number;
 }
 
-/** Reads the whole database. @throws {DamagedDatabaseError} */
+/**
+ * Computes the status, for which it reads the whole database.
+ *
+ * @throws {DamagedDatabaseError}
+ */
 export function snapshotStatus(reader: DatabaseReader): SnapshotStatus {
   const revision = new EtcdHistory(reader).lastRevision();
   let hash = 0;

@@ -38,7 +38,7 @@ export class SpoolFile implements AsyncDisposable {
     return this.#pendingBytes;
   }
 
-  /** Keeps the bytes until the next {@link flush}. */
+  /** Buffers the bytes, without a copy, until the next {@link flush}. */
   write(offset: number, bytes: Uint8Array): void {
     const last = this.#pending.at(-1);
     if (last !== undefined && last.offset + last.bytes === offset) {
@@ -51,8 +51,8 @@ export class SpoolFile implements AsyncDisposable {
   async flush(): Promise<void> {
     const regions = this.#pending.splice(0);
     this.#pendingBytes = 0;
-    for (const { offset, bytes, pieces } of regions) {
-      const written = await this.handle.writev(pieces, offset);
+    for (const { offset, bytes, pieces: chunks } of regions) {
+      const written = await this.handle.writev(chunks, offset);
       if (written.bytesWritten !== bytes)
         throw new SpoolError(`${written.bytesWritten} of ${bytes} bytes were written: the disk may be full`);
     }

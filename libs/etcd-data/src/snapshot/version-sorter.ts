@@ -13,10 +13,11 @@ export interface SortedVersion {
 export interface VersionSorterOptions {
   /** The directory for sorted runs that don't fit into memory. */
   readonly directory: string;
-  /** Bytes that are sorted in memory. More are written to a run on disk. */
+  /** How many bytes are sorted in memory. Beyond that, the versions are written to disk as a sorted run. */
   readonly runBytesMax: number;
 }
 
+/** The byte range of a sorted run in the spool file. */
 interface Run {
   readonly from: number;
   readonly to: number;
@@ -44,7 +45,7 @@ export class VersionSorter implements AsyncDisposable {
 
   constructor(private readonly options: VersionSorterOptions) {}
 
-  /** Keeps the bytes of `version`. Call {@link relieve} after some of these calls. */
+  /** Adds a version without copying its bytes. Call {@link spillIfFull} regularly, to bound the memory. */
   add(version: SortedVersion): void {
     this.#versions.push(version);
     this.#bytes += version.key.length + version.value.length + OBJECT_BYTES;
@@ -68,22 +69,22 @@ export class VersionSorter implements AsyncDisposable {
   /** Yields all versions in order, in batches. No version may be added afterwards. */
   async *sorted(): AsyncGenerator<readonly SortedVersion[]> {
     // A large store has hundreds of runs, so their buffers share the memory of one run.
-    const share = Math.floor(this.options.runBytesMax / this.#runs.length);
-    const readBytes = Math.max(READ_BYTES_MIN, Math.min(READ_BYTES, share));
-    const sources: Source[] = this.#runs.map((run) => new RunReader(this.#file!, run, readBytes));
+    const bytesPerRun = Math.floor(this.options.runBytesMax / this.#runs.length);
+    const readBytes = Math.max(READ_BYTES_MIN, Math.min(READ_BYTES, bytesPerRun));
+    const sources: SortedRun[] = this.#runs.map((run) => new RunReader(this.#file!, run, readBytes));
     sources.push(new MemoryRun(this.#takeSorted()));
     for (const source of sources) await source.refill();
     let batch: SortedVersion[] = [];
     let batchBytes = 0;
     for (;;) {
-      let least: Source | undefined;
+      let smallest: SortedRun | undefined;
       for (const source of sources)
-        if (source.head && (least?.head === undefined || compareVersions(source.head, least.head) < 0))
-          least = source;
-      if (least?.head === undefined) break;
-      batch.push(least.head);
-      batchBytes += least.head.key.length + least.head.value.length;
-      if (!least.advance()) await least.refill();
+        if (source.head && (smallest?.head === undefined || compareVersions(source.head, smallest.head) < 0))
+          smallest = source;
+      if (smallest?.head === undefined) break;
+      batch.push(smallest.head);
+      batchBytes += smallest.head.key.length + smallest.head.value.length;
+      if (!smallest.advance()) await smallest.refill();
       if (batch.length < BATCH_VERSIONS && batchBytes < BATCH_BYTES) continue;
       yield batch;
       batch = [];
@@ -105,24 +106,24 @@ export class VersionSorter implements AsyncDisposable {
 }
 
 /** A sorted run. `head` is its next version, or `undefined` at the end. */
-interface Source {
+interface SortedRun {
   readonly head: SortedVersion | undefined;
   /** Moves to the next version. @returns false if `refill` must be called for it. */
   advance(): boolean;
   refill(): Promise<void>;
 }
 
-class MemoryRun implements Source {
-  #at = 0;
+class MemoryRun implements SortedRun {
+  #index = 0;
 
   constructor(private readonly versions: readonly SortedVersion[]) {}
 
   get head(): SortedVersion | undefined {
-    return this.versions[this.#at];
+    return this.versions[this.#index];
   }
 
   advance(): boolean {
-    this.#at += 1;
+    this.#index += 1;
     return true;
   }
 
@@ -131,51 +132,51 @@ class MemoryRun implements Source {
   }
 }
 
-class RunReader implements Source {
+class RunReader implements SortedRun {
   head: SortedVersion | undefined;
   #buffer = new Uint8Array(0);
-  #at = 0;
-  #next: number;
+  #bufferOffset = 0;
+  #fileOffset: number;
 
   constructor(
     private readonly file: SpoolFile,
     private readonly run: Run,
     private readonly readBytes: number,
   ) {
-    this.#next = run.from;
+    this.#fileOffset = run.from;
   }
 
   advance(): boolean {
-    const found = decode(this.#buffer, this.#at);
-    if (found === undefined) return false;
-    this.head = found.version;
-    this.#at += found.bytes;
+    const decoded = decode(this.#buffer, this.#bufferOffset);
+    if (decoded === undefined) return false;
+    this.head = decoded.version;
+    this.#bufferOffset += decoded.bytes;
     return true;
   }
 
   async refill(): Promise<void> {
-    let wanted = this.readBytes;
+    let bytesToRead = this.readBytes;
     while (!this.advance()) {
-      const rest = this.#buffer.subarray(this.#at);
-      const length = Math.min(wanted, this.run.to - this.#next);
+      const unread = this.#buffer.subarray(this.#bufferOffset);
+      const length = Math.min(bytesToRead, this.run.to - this.#fileOffset);
       if (length === 0) {
         this.head = undefined;
         return;
       }
-      const more = await this.file.read(this.#next, length);
-      this.#next += more.length;
-      const joined = new Uint8Array(rest.length + more.length);
-      joined.set(rest);
-      joined.set(more, rest.length);
+      const chunk = await this.file.read(this.#fileOffset, length);
+      this.#fileOffset += chunk.length;
+      const joined = new Uint8Array(unread.length + chunk.length);
+      joined.set(unread);
+      joined.set(chunk, unread.length);
       this.#buffer = joined;
-      this.#at = 0;
-      wanted *= 2; // the version is larger than the buffer
+      this.#bufferOffset = 0;
+      bytesToRead *= 2; // the version is larger than the buffer
     }
   }
 }
 
-function compareVersions(one: SortedVersion, other: SortedVersion): number {
-  return one.main - other.main || compareBytes(one.key, other.key);
+function compareVersions(a: SortedVersion, b: SortedVersion): number {
+  return a.main - b.main || compareBytes(a.key, b.key);
 }
 
 function encode({ main, key, value }: SortedVersion): Uint8Array {
@@ -190,17 +191,17 @@ function encode({ main, key, value }: SortedVersion): Uint8Array {
 
 function decode(
   buffer: Uint8Array,
-  at: number,
+  offset: number,
 ): { readonly version: SortedVersion; readonly bytes: number } | undefined {
-  if (at + HEADER_BYTES > buffer.length) return undefined;
-  const keyAt = at + HEADER_BYTES;
-  const valueAt = keyAt + readUint32(buffer, at + 8);
-  const end = valueAt + readUint32(buffer, at + 12);
+  if (offset + HEADER_BYTES > buffer.length) return undefined;
+  const keyOffset = offset + HEADER_BYTES;
+  const valueOffset = keyOffset + readUint32(buffer, offset + 8);
+  const end = valueOffset + readUint32(buffer, offset + 12);
   if (end > buffer.length) return undefined;
   const version = {
-    main: readUint64(buffer, at),
-    key: buffer.subarray(keyAt, valueAt),
-    value: buffer.subarray(valueAt, end),
+    main: readUint64(buffer, offset),
+    key: buffer.subarray(keyOffset, valueOffset),
+    value: buffer.subarray(valueOffset, end),
   };
-  return { version, bytes: end - at };
+  return { version, bytes: end - offset };
 }

@@ -4,14 +4,14 @@ import { isBefore } from "../model/key-range";
 import type { ReadView, Row, RowIterator, ScanOptions } from "../model/view";
 import type { KeyValueCache } from "./key-value-cache";
 
-/** The first chunk has the expected number of rows, or is small. Each later one is twice as large as the one before. */
+/** The number of rows in a chunk. The first chunk has the expected number of rows, or else `first`. Each later one is twice as large, up to `max`. */
 const CHUNK_ROWS = { first: 16, max: 256 };
-/** Rows may have several KiB. */
+/** The size limit of a chunk. A row limit alone is not enough, because a row may have several KiB. */
 const CHUNK_BYTES_MAX = 256 * 1024;
 
-/** Keys have memory of their own, so that a kept key doesn't keep rows alive. */
-const KEYS = new ByteArena();
-const ROWS = new ByteArena();
+/** Keys are copied into their own arena, so that a caller that retains a key doesn't keep the memory of rows alive. */
+const KEY_ARENA = new ByteArena();
+const ROW_ARENA = new ByteArena();
 
 export interface CachedScanBounds {
   readonly from: Uint8Array;
@@ -22,7 +22,7 @@ export interface CachedScanBounds {
 export interface CachedScanDependencies {
   readonly engine: ReadView;
   readonly cache: KeyValueCache;
-  /** True: the reader gets views into the cache, with their large values. False: it gets copies of the rows. */
+  /** If true, the reader gets views into the cache's memory, including large values. If false, it gets copies of the rows. */
   readonly lends: boolean;
 }
 
@@ -32,15 +32,12 @@ interface Gap {
   readonly to: Uint8Array | undefined;
 }
 
-/**
- * A forward scan of `latest`, in chunks. A chunk comes from the cache if that has all its keys. Otherwise it comes from the engine, and is
- * offered to the cache. The store must not change during the scan.
- */
+/** A forward scan of `latest`, in chunks. A chunk comes from the cache if the cache has all its keys. Otherwise it is read from the engine, and may be admitted to the cache. The store must not change during the scan. */
 export class CachedScan implements RowIterator {
   /** The start of the next chunk; `undefined` if there is none. */
-  #next: Uint8Array | undefined;
+  #nextChunkStart: Uint8Array | undefined;
   #chunk: readonly Row[] = [];
-  #at = 0;
+  #index = 0;
   #mustCopy = false;
   #chunkRows: number;
   #gap: Gap | undefined;
@@ -49,24 +46,24 @@ export class CachedScan implements RowIterator {
     private readonly bounds: CachedScanBounds,
     private readonly dependencies: CachedScanDependencies,
   ) {
-    this.#next = bounds.from;
+    this.#nextChunkStart = bounds.from;
     this.#chunkRows = Math.min(Math.max(1, bounds.options.expect ?? CHUNK_ROWS.first), CHUNK_ROWS.max);
   }
 
   next(): Row | undefined {
-    while (this.#at === this.#chunk.length) {
-      if (this.#next === undefined || !isBefore(this.#next, this.bounds.to)) return undefined;
-      this.#readChunk(this.#next);
+    while (this.#index === this.#chunk.length) {
+      if (this.#nextChunkStart === undefined || !isBefore(this.#nextChunkStart, this.bounds.to)) return undefined;
+      this.#readChunk(this.#nextChunkStart);
     }
-    const row = this.#chunk[this.#at++]!;
-    return this.#mustCopy ? { key: KEYS.copy(row.key), value: ROWS.copy(row.value) } : row;
+    const row = this.#chunk[this.#index++]!;
+    return this.#mustCopy ? { key: KEY_ARENA.copy(row.key), value: ROW_ARENA.copy(row.value) } : row;
   }
 
   seek(key: Uint8Array): void {
-    this.#at = indexOfKey(this.#chunk, key, this.#at);
-    if (this.#next === undefined || compareBytes(key, this.#next) <= 0) return;
+    this.#index = indexOfKey(this.#chunk, key, this.#index);
+    if (this.#nextChunkStart === undefined || compareBytes(key, this.#nextChunkStart) <= 0) return;
     this.#closeGap();
-    this.#next = new Uint8Array(key);
+    this.#nextChunkStart = new Uint8Array(key);
   }
 
   [Symbol.dispose](): void {
@@ -74,15 +71,15 @@ export class CachedScan implements RowIterator {
   }
 
   #readChunk(from: Uint8Array): void {
-    const { cache, lends } = this.dependencies;
+    const { cache, lends: isZeroCopy } = this.dependencies;
     const cached =
       this.#gap === undefined ? cache.rowsFrom(from, this.bounds.to, this.#chunkRows) : undefined;
-    this.#mustCopy = cached !== undefined && !lends;
-    this.#at = 0;
+    this.#mustCopy = cached !== undefined && !isZeroCopy;
+    this.#index = 0;
     if (cached === undefined) this.#readGap(from);
     else {
       this.#chunk = cached.rows;
-      this.#next = cached.next;
+      this.#nextChunkStart = cached.next;
     }
     this.#chunkRows = Math.min(2 * this.#chunkRows, CHUNK_ROWS.max);
   }
@@ -103,9 +100,9 @@ export class CachedScan implements RowIterator {
       bytes += row.key.length + row.value.length;
     }
     this.#chunk = chunk;
-    this.#next = row === undefined ? this.#gap.to : successorOf(row.key);
+    this.#nextChunkStart = row === undefined ? this.#gap.to : successorOf(row.key);
     if (row === undefined) this.#closeGap();
-    if (options.keysOnly !== true) cache.offerRows(from, this.#next, chunk);
+    if (options.keysOnly !== true) cache.offerRows(from, this.#nextChunkStart, chunk);
   }
 
   #closeGap(): void {

@@ -16,14 +16,14 @@ import type { KeyValueCache } from "./key-value-cache";
 
 const SCRATCH_KEY = new ScratchMemory();
 
-/** A view that reads `latest` and the current large values from a cache, as far as that has them, and fills the cache. */
+/** A read-through cache in front of the engine, for the column `latest` and the current large values. */
 export class CachedView implements ReadView {
-  #isLending = false;
+  #isZeroCopy = false;
 
   readonly values: CachedValues = {
     find: (version) => {
       const value = this.cache.valueOf(version);
-      return value === undefined || this.#isLending ? value : copyOf(value);
+      return value === undefined || this.#isZeroCopy ? value : copyOf(value);
     },
     offer: (versions, values) => this.cache.offerValues(versions, values),
   };
@@ -37,13 +37,13 @@ export class CachedView implements ReadView {
     return this.engine.hasLastingValues;
   }
 
-  /** Runs a read without copying what it gets from the cache. Its result is valid only until the cache is changed or tidied. */
+  /** Runs `read` without copying the bytes that it gets from the cache. The result is valid only until the cache is changed or reclaims memory. */
   lend<Result>(read: () => Result): Result {
-    this.#isLending = true;
+    this.#isZeroCopy = true;
     try {
       return read();
     } finally {
-      this.#isLending = false;
+      this.#isZeroCopy = false;
     }
   }
 
@@ -55,14 +55,14 @@ export class CachedView implements ReadView {
     return row;
   }
 
-  /** Rows aren't offered to the cache, because writes ask for them, and replace them next. */
+  /** Reads several rows. They are not added to the cache, because the callers are writes, which replace these rows next. */
   getMany(column: MvccColumn, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
     if (column !== "latest") return this.engine.getMany(column, keys);
     const cached = keys.map((key) => this.cache.rowOf(key));
-    const unknown = keys.filter((_key, at) => cached[at] === "unknown");
-    const stored = unknown.length === 0 ? [] : this.engine.getMany(column, unknown);
-    let next = 0;
-    return cached.map((row) => (row === "unknown" ? stored[next++] : row));
+    const missedKeys = keys.filter((_key, index) => cached[index] === "unknown");
+    const stored = missedKeys.length === 0 ? [] : this.engine.getMany(column, missedKeys);
+    let storedIndex = 0;
+    return cached.map((row) => (row === "unknown" ? stored[storedIndex++] : row));
   }
 
   /** A forward scan of `latest` must not be used after the store has changed. */
@@ -73,9 +73,9 @@ export class CachedView implements ReadView {
     options: ScanOptions = {},
   ): RowIterator {
     const { engine, cache } = this;
-    if (column !== "latest" || options.reverse === true || options.seeksBack === true || cache.bytesMax === 0)
-      return engine.scan(column, from, to, options);
-    return new CachedScan({ from, to, options }, { engine, cache, lends: this.#isLending });
+    const isCacheable = column === "latest" && options.reverse !== true && options.seeksBack !== true;
+    if (!isCacheable || cache.bytesMax === 0) return engine.scan(column, from, to, options);
+    return new CachedScan({ from, to, options }, { engine, cache, lends: this.#isZeroCopy });
   }
 
   readNamed(column: MvccColumn, scan: NamedScan): NamedRows | undefined {
@@ -83,7 +83,7 @@ export class CachedView implements ReadView {
     return this.engine.readNamed?.(column, scan);
   }
 
-  /** Must be called for every change of `latest` before the next read. */
+  /** Applies changes of `latest` to the cache. It must be called for every change before the next read. */
   changed(rows: Iterable<ChangedLatestRow>, removed: readonly RemovedSpan[] = []): void {
     for (const { names } of removed)
       for (const name of names) this.cache.change(keyOfName(name, SCRATCH_KEY), undefined);

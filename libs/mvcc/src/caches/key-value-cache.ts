@@ -1,13 +1,9 @@
 /**
- * Keeps the current key-values in memory, in key order.
+ * Caches the current key-values in memory, in key order.
  *
- * Each row that comes from the engine is an `ArrayBuffer` of its own, and making and collecting those takes most of the time of a list.
- * So the cache holds each key, its row of `latest` and its large value as one record in a slab. Writes keep it current. If the store fits,
- * a get, a list and the lookup of a put need the engine only for values that the cache hasn't seen yet, or that are too large for it.
+ * Each row that comes from the engine is an `ArrayBuffer` of its own, and allocating and collecting those takes most of the time of a list request. So the cache stores each key, its row of `latest` and its large value as one record in a slab. Writes update the cache. If the whole store fits, a get, a list and the lookup of a put need the engine only for values that the cache hasn't loaded yet, or that are too large for it.
  *
- * The cache returns views into its slabs. Reads only add records, so the views stay valid until the next `change` or `tidy`. `tidy` fills
- * the gaps that changed keys leave, by moving the live records out of the emptiest slab. If memory is short, it empties the oldest slab
- * instead. A record that was read since it was written then gets a second chance. Another one first loses its value, and then its row.
+ * The cache returns views into its slabs. Reads only add records, so the views stay valid until the next `change` or `reclaim`. `reclaim` defragments the slabs: it moves the live records out of the emptiest one. If memory is short, it evicts from the oldest slab instead. A record that was read since it was written then gets a second chance. Any other record first loses its value, and the next time its row.
  */
 import { EMPTY_BYTES } from "@quorate/base";
 import type { KeyValue, Revision } from "../model/types";
@@ -17,30 +13,30 @@ import { KeyIndex } from "./key-index";
 import { RecentMisses } from "./recent-misses";
 import { Slabs, type Address } from "./slabs";
 
-/** A large cache has slabs of the largest size, and so keeps key-values of up to 64 KiB. Larger ones are read fast enough. */
+/** The bounds for the size of a slab. A large cache uses the maximum, and so caches key-values of up to 64 KiB. Larger ones are read fast enough from the engine. */
 const SLAB_BYTES = { min: 256, max: 256 * 1024 };
 const SLABS_MIN = 16;
 const PAGE_KEYS = { min: 4, max: 256 };
 
-/** Parts of the limit. Above `full` the cache takes only what is read repeatedly, and above `kept` it drops records. */
-const PARTS = { full: 5 / 8, kept: 7 / 8, index: 1 / 2 };
-/** Gaps may take this part of the memory of the live records. Smaller gaps would make each write move more records. */
-const GAP_PART = 1 / 3;
-/** One `tidy` empties so many slabs, and as many again for each slab that was filled since the last one. */
-const TIDIED_SLABS = 4;
-/** The memory that waits for new records: this part of what is in use, between one slab and `bytesMax`. */
-const SPARE = { part: 1 / 4, bytesMax: 16 * 1024 * 1024 };
+/** Watermarks, as fractions of the memory limit. Above `full` the cache admits only data that are read repeatedly. Above `evict` it evicts records, and it is cleared if the index alone takes more than `index`. */
+const WATERMARKS = { full: 5 / 8, evict: 7 / 8, index: 1 / 2 };
+/** The tolerated fragmentation: gaps may take this fraction of the memory of the live records. A lower value would make each write move more records. */
+const GAP_FRACTION_MAX = 1 / 3;
+/** How many slabs one `reclaim` call frees at most. It may free this many more for each slab that was filled since the last call. */
+const SLABS_PER_RECLAIM = 4;
+/** How much memory in freed slabs is retained for reuse: this fraction of the used memory, at least one slab and at most `bytesMax`. */
+const SPARE_MEMORY = { fraction: 1 / 4, bytesMax: 16 * 1024 * 1024 };
 
-const MISSED = { rows: 1, values: 2 };
+const MISS_KIND = { rows: 1, values: 2 };
 
 /** The first rows of a range. */
 export interface CachedRows {
   readonly rows: readonly Row[];
-  /** Where the rest begins; `undefined` if there is none. */
+  /** The key at which the rest of the range begins; `undefined` if these are all its rows. */
   readonly next: Uint8Array | undefined;
 }
 
-/** A row whose parts are made only when they are read. Most readers need only one of them. */
+/** A cached row whose key and value views are created only when they are read. Most readers need only one of them. */
 class RecordRow implements Row {
   constructor(
     private readonly slabs: Slabs,
@@ -64,17 +60,17 @@ export class KeyValueCache {
   readonly #slabs: Slabs;
   readonly #index: KeyIndex;
   readonly #misses = new RecentMisses();
-  /** The records with values that writes have replaced since the last `tidy`. Watchers want these values next. */
+  /** The records with large values that writes have replaced since the last `reclaim`. Watchers request these values next. */
   readonly #superseded: Address[] = [];
-  /** They move here, by main and sub revision, once a value is looked for. */
-  readonly #supersededByPlace = new Map<Revision, Map<number, Address>>();
+  /** The records of `#superseded`, by main and sub revision. They are moved here when the first value is looked up. */
+  readonly #supersededByRevision = new Map<Revision, Map<number, Address>>();
   #limit: number;
-  #usedAtTidy = 0;
+  #usedBytesAtLastReclaim = 0;
 
   /** @param bytesMax At most 7 GiB. 0 turns the cache off. */
   constructor(readonly bytesMax: number) {
-    const fitting = 2 ** Math.floor(Math.log2(bytesMax / SLABS_MIN));
-    const slabBytes = Math.min(SLAB_BYTES.max, Math.max(SLAB_BYTES.min, fitting));
+    const idealSlabBytes = 2 ** Math.floor(Math.log2(bytesMax / SLABS_MIN));
+    const slabBytes = Math.min(SLAB_BYTES.max, Math.max(SLAB_BYTES.min, idealSlabBytes));
     this.#slabs = new Slabs(slabBytes);
     this.#index = new KeyIndex(
       this.#slabs,
@@ -88,7 +84,7 @@ export class KeyValueCache {
     return this.#usedBytes + this.#slabs.spareBytes;
   }
 
-  /** The memory that the cache may hold for now, up to `bytesMax`. `tidy` gives back what is above. */
+  /** The current memory limit, at most `bytesMax`. `reclaim` releases the memory above it. */
   get limit(): number {
     return this.#limit;
   }
@@ -97,20 +93,24 @@ export class KeyValueCache {
     this.#limit = Math.min(bytes, this.bytesMax);
   }
 
-  /** The key's row of `latest`; `undefined` if the store has none. */
+  /** Returns the key's row of `latest`, `undefined` if the store has no such key, or "unknown" on a cache miss. */
   rowOf(key: Uint8Array): Uint8Array | undefined | "unknown" {
     if (!this.#index.find(key)) return this.#index.isComplete ? undefined : "unknown";
     this.#slabs.markRead(this.#index.address);
     return this.#slabs.row(this.#index.address);
   }
 
-  /** The first rows of a range that isn't empty. @returns `undefined` if the cache may lack some. */
+  /**
+   * Returns the first rows of a non-empty range.
+   *
+   * @returns `undefined` if the cache may lack some keys there.
+   */
   rowsFrom(from: Uint8Array, to: Uint8Array | undefined, rowsMax: number): CachedRows | undefined {
     const run = this.#index.runFrom(from, to, rowsMax);
     if (run === undefined) return undefined;
     const slabs = this.#slabs;
     const rows: Row[] = [];
-    // A loop that does nothing else lets the processor fetch many records at once.
+    // A separate, tight loop lets the CPU fetch many records in parallel.
     for (const address of run.addresses) slabs.markRead(address);
     for (const address of run.addresses) rows.push(new RecordRow(slabs, address));
     return { rows, next: run.next };
@@ -128,41 +128,41 @@ export class KeyValueCache {
   }
 
   valueOf(version: ReferringVersion): Uint8Array | undefined {
-    const address = this.#recordOf(version) ?? this.#supersededRecordOf(version);
+    const address = this.#findRecord(version) ?? this.#findSupersededRecord(version);
     if (address === undefined || !this.#slabs.hasValue(address)) return undefined;
     this.#slabs.markRead(address);
     return this.#slabs.value(address);
   }
 
-  /** Offers a row that was looked up in the engine. */
+  /** Adds a row that was read from the engine, if the admission policy accepts it. */
   offerRow(key: Uint8Array, row: Uint8Array): void {
-    if (this.#admits(key, MISSED.rows, key.length + row.length)) this.#addRow(key, row);
+    if (this.#shouldAdmit(key, MISS_KIND.rows, key.length + row.length)) this.#addRow(key, row);
   }
 
-  /** Offers all rows from `from` (included) to `to` (excluded), as the engine has them. */
+  /** Adds the rows that a scan of the engine returned, if the admission policy accepts them. They must be all rows from `from` (included) to `to` (excluded). */
   offerRows(from: Uint8Array, to: Uint8Array | undefined, rows: readonly Row[]): void {
     const bytes = rows.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-    if (!this.#admits(from, MISSED.rows, bytes)) return;
-    if (rows.every(({ key, value }) => this.#addRow(key, value)) && this.#hasRoom)
-      this.#index.markComplete(from, to);
+    if (!this.#shouldAdmit(from, MISS_KIND.rows, bytes)) return;
+    const areAllAdded = rows.every(({ key, value }) => this.#addRow(key, value));
+    if (areAllAdded && this.#hasCapacity) this.#index.markComplete(from, to);
   }
 
-  /** Offers the values of some versions, which may be old ones. */
+  /** Adds large values that were read from the engine, if the admission policy accepts them. The values of superseded versions are ignored. */
   offerValues(versions: readonly ReferringVersion[], values: readonly Uint8Array[]): void {
     const bytes = values.reduce((sum, { length }) => sum + length, 0);
-    if (!this.#admits(versions[0]!.key, MISSED.values, bytes)) return;
+    if (!this.#shouldAdmit(versions[0]!.key, MISS_KIND.values, bytes)) return;
     const slabs = this.#slabs;
-    for (const [at, version] of versions.entries()) {
-      const address = this.#recordOf(version);
+    for (const [index, version] of versions.entries()) {
+      const address = this.#findRecord(version);
       if (address === undefined || slabs.hasValue(address)) continue;
       const row = slabs.row(address);
-      if (this.#fits(version.key.length + row.length + values[at]!.length))
-        this.#replace(slabs.add(version.key, row, values[at]!));
+      if (this.#fits(version.key.length + row.length + values[index]!.length))
+        this.#replace(slabs.add(version.key, row, values[index]!));
     }
   }
 
   /**
-   * Must be called for each change of `latest`, before the next read.
+   * Applies a put or delete to the cache. It must be called for each change of `latest`, before the next read.
    *
    * @param row `undefined`: the key is deleted.
    * @param value The large value to which the row refers.
@@ -170,40 +170,44 @@ export class KeyValueCache {
   change(key: Uint8Array, row: Uint8Array | undefined, value: Uint8Array = EMPTY_BYTES): void {
     const slabs = this.#slabs;
     const index = this.#index;
-    const old = index.find(key) ? index.address : undefined;
-    const hadValue = old !== undefined && slabs.hasValue(old);
-    if (hadValue) this.#superseded.push(old);
-    if (row === undefined) return old === undefined ? undefined : this.#delete();
+    const oldAddress = index.find(key) ? index.address : undefined;
+    const hadValue = oldAddress !== undefined && slabs.hasValue(oldAddress);
+    if (hadValue) this.#superseded.push(oldAddress);
+    if (row === undefined) {
+      if (oldAddress !== undefined) this.#delete();
+      return;
+    }
     // In a full cache, values that nobody reads would displace the rows, which each write needs.
     const keepsValue = (hadValue || !this.#isFull) && this.#fits(key.length + row.length + value.length);
-    const kept = keepsValue ? value : EMPTY_BYTES;
-    if (old !== undefined && kept.length === 0 && slabs.overwrite(old, row)) return;
+    const cachedValue = keepsValue ? value : EMPTY_BYTES;
+    if (oldAddress !== undefined && cachedValue.length === 0 && slabs.overwrite(oldAddress, row)) return;
     if (!keepsValue && !this.#fits(key.length + row.length)) {
       index.markIncomplete();
-      return old === undefined ? undefined : this.#delete();
+      if (oldAddress !== undefined) this.#delete();
+      return;
     }
-    const address = slabs.add(key, row, kept);
-    if (old === undefined) index.insert(key, address);
+    const address = slabs.add(key, row, cachedValue);
+    if (oldAddress === undefined) index.insert(key, address);
     else this.#replace(address);
   }
 
   /**
-   * Makes room for new records, with a bounded amount of work. Nothing that the cache has returned may be used afterwards.
+   * Reclaims memory by defragmentation and eviction, with a bounded amount of work. All views that the cache has returned become invalid.
    *
-   * @returns True if more is left to do.
+   * @returns True if more work is left.
    */
   tidy(): boolean {
     const slabs = this.#slabs;
     this.#superseded.length = 0;
-    if (this.#supersededByPlace.size > 0) this.#supersededByPlace.clear();
-    if (this.#index.bytes > PARTS.index * this.#limit && this.#usedBytes > PARTS.kept * this.#limit)
+    if (this.#supersededByRevision.size > 0) this.#supersededByRevision.clear();
+    if (this.#index.bytes > WATERMARKS.index * this.#limit && this.#usedBytes > WATERMARKS.evict * this.#limit)
       this.#clear();
-    let left = TIDIED_SLABS * (1 + Math.max(0, slabs.usedBytes - this.#usedAtTidy) / slabs.slabBytes);
-    while (left > 0 && this.#emptySlab()) left -= 1;
-    this.#usedAtTidy = slabs.usedBytes;
-    const spareBytes = Math.min(SPARE.bytesMax, Math.max(slabs.slabBytes, SPARE.part * slabs.usedBytes));
+    let slabsLeft = SLABS_PER_RECLAIM * (1 + Math.max(0, slabs.usedBytes - this.#usedBytesAtLastReclaim) / slabs.slabBytes);
+    while (slabsLeft > 0 && this.#freeOneSlab()) slabsLeft -= 1;
+    this.#usedBytesAtLastReclaim = slabs.usedBytes;
+    const spareBytes = Math.min(SPARE_MEMORY.bytesMax, Math.max(slabs.slabBytes, SPARE_MEMORY.fraction * slabs.usedBytes));
     slabs.trim(Math.min(spareBytes, this.#limit - this.#usedBytes));
-    return left === 0;
+    return slabsLeft === 0;
   }
 
   get #usedBytes(): number {
@@ -211,20 +215,21 @@ export class KeyValueCache {
   }
 
   get #isFull(): boolean {
-    return this.#slabs.liveBytes + this.#index.bytes >= PARTS.full * this.#limit;
+    return this.#slabs.liveBytes + this.#index.bytes >= WATERMARKS.full * this.#limit;
   }
 
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     return this.#usedBytes + this.#slabs.slabBytes <= this.#limit;
   }
 
   #fits(bytes: number): boolean {
-    return this.#hasRoom && this.#slabs.takes(bytes);
+    return this.#hasCapacity && this.#slabs.takes(bytes);
   }
 
-  #admits(firstKey: Uint8Array, kind: number, bytes: number): boolean {
+  /** The admission policy: a cache that isn't full accepts everything, and a full one only reads that miss repeatedly. */
+  #shouldAdmit(firstKey: Uint8Array, kind: number, bytes: number): boolean {
     if (!this.#isFull) return true;
-    return this.#hasRoom && this.#misses.isRepeated(firstKey, kind, bytes, PARTS.full * this.#limit);
+    return this.#hasCapacity && this.#misses.isRepeated(firstKey, kind, bytes, WATERMARKS.full * this.#limit);
   }
 
   /** @returns True if the cache has the key afterwards. */
@@ -235,26 +240,30 @@ export class KeyValueCache {
     return true;
   }
 
-  /** Moves the cursor to the key. @returns Its record, if that is of this very version. */
-  #recordOf({ key, modRevision, value }: ReferringVersion): Address | undefined {
+  /**
+   * Moves the cursor to the key, and returns its record if that has exactly this version.
+   *
+   * @returns Its record, if that is of this very version.
+   */
+  #findRecord({ key, modRevision, value }: ReferringVersion): Address | undefined {
     if (!this.#index.find(key)) return undefined;
     const { address } = this.#index;
     const row = this.#slabs.row(address);
-    const isSame = modOfLatest(row) === modRevision && isReferring(row) && subOfLatest(row) === value.sub;
-    return isSame ? address : undefined;
+    const isSameVersion = modOfLatest(row) === modRevision && isReferring(row) && subOfLatest(row) === value.sub;
+    return isSameVersion ? address : undefined;
   }
 
-  #supersededRecordOf({ modRevision, value }: ReferringVersion): Address | undefined {
+  #findSupersededRecord({ modRevision, value }: ReferringVersion): Address | undefined {
     for (let address = this.#superseded.pop(); address !== undefined; address = this.#superseded.pop()) {
       const row = this.#slabs.row(address);
-      this.#supersededByPlace
+      this.#supersededByRevision
         .getOrInsertComputed(modOfLatest(row), () => new Map())
         .set(subOfLatest(row), address);
     }
-    return this.#supersededByPlace.get(modRevision)?.get(value.sub);
+    return this.#supersededByRevision.get(modRevision)?.get(value.sub);
   }
 
-  /** Gives the key at the cursor another record. */
+  /** Replaces the record of the key at the cursor. */
   #replace(address: Address): void {
     this.#slabs.remove(this.#index.address);
     this.#index.address = address;
@@ -265,29 +274,34 @@ export class KeyValueCache {
     this.#index.delete();
   }
 
-  /** Pages without records are never dropped one by one. They fill the cache if many small ranges are read that lie far apart. */
+  /** Empties the cache. This is needed because index pages without records are never evicted singly. They fill the cache if many small ranges are read that lie far apart. */
   #clear(): void {
     for (const addresses of this.#index.clear()) for (const address of addresses) this.#slabs.remove(address);
   }
 
-  /** @returns False if there is no need. */
-  #emptySlab(): boolean {
+  /**
+   * Frees one slab: the emptiest if the cache is fragmented, and otherwise the oldest.
+   *
+   * @returns False if no slab needs to be freed.
+   */
+  #freeOneSlab(): boolean {
     const slabs = this.#slabs;
     const gapBytes = slabs.usedBytes - slabs.slabBytes - slabs.liveBytes;
-    const hasGaps = gapBytes > GAP_PART * slabs.liveBytes + slabs.slabBytes;
-    if (!hasGaps && this.#usedBytes <= PARTS.kept * this.#limit - slabs.slabBytes) return false;
+    const hasGaps = gapBytes > GAP_FRACTION_MAX * slabs.liveBytes + slabs.slabBytes;
+    if (!hasGaps && this.#usedBytes <= WATERMARKS.evict * this.#limit - slabs.slabBytes) return false;
     const slab = hasGaps ? slabs.emptiest : slabs.oldest;
     if (slab === undefined) return false;
-    slabs.free(slab, hasGaps ? this.#move : this.#age);
+    slabs.free(slab, hasGaps ? this.#relocate : this.#evictOrRelocate);
     return true;
   }
 
-  readonly #move = (address: Address): void => {
+  readonly #relocate = (address: Address): void => {
     const moved = this.#append(address, this.#slabs.value(address));
     if (this.#slabs.wasRead(address)) this.#slabs.markRead(moved);
   };
 
-  readonly #age = (address: Address): void => {
+  /** Second-chance eviction: a record that was read is moved as it is. Any other loses its value, or is evicted if it has none. */
+  readonly #evictOrRelocate = (address: Address): void => {
     const slabs = this.#slabs;
     if (slabs.wasRead(address)) this.#append(address, slabs.value(address));
     else if (slabs.hasValue(address)) this.#append(address, EMPTY_BYTES);

@@ -9,13 +9,13 @@ import {
   versionOfLatest,
 } from "../rows/latest-row";
 
-/** The place of a record: the number of its slab in the upper bits, and its offset in words in the lower ones. */
+/** The location of a record: the number of its slab in the upper bits, and its offset in 32-bit words in the lower bits. */
 export type Address = number;
 
 /** A block of memory that is filled with records from its start. */
 export interface Slab {
   readonly number: number;
-  /** Reading the `buffer` of an array is slow. */
+  /** The slab's memory. It has its own field, because reading the `buffer` property of a typed array is slow. */
   readonly memory: ArrayBuffer;
   readonly bytes: Buffer;
   readonly words: Uint32Array;
@@ -24,30 +24,24 @@ export interface Slab {
   liveBytes: number;
 }
 
-/*
- * A record has three words, and then a key, its row of `latest`, and perhaps its large value. The words are the three lengths. The first
- * word also has two flags.
- */
-const HEAD_BYTES = 12;
+/** A record has a header of three 32-bit words, and then a key, its row of `latest`, and optionally its large value. The header has the three lengths. Its first word also has two flags. */
+const RECORD_HEADER_BYTES = 12;
 const REMOVED = 1;
 const WAS_READ = 2;
 const FLAG_BITS = 2;
-/** Larger records would waste too much at the end of a slab. */
-const RECORD_PART_MAX = 1 / 4;
-/** An address has 31 bits. */
-const ADDRESSES = 2 ** 31;
+/** The largest record, as a fraction of a slab. Larger records would waste too much at the end of a slab. */
+const RECORD_FRACTION_MAX = 1 / 4;
+/** The number of possible addresses. An address has 31 bits. */
+const ADDRESS_COUNT = 2 ** 31;
 
-/**
- * Holds records in a few large blocks, so that the garbage collector never sees them. New records are appended to the newest slab. A
- * removed record leaves a gap until its whole slab is freed, so views of it stay valid until then.
- */
+/** A slab allocator that stores records in a few large blocks, so that the garbage collector never sees them. New records are appended to the newest slab. A removed record leaves a gap until its whole slab is freed, so views of it stay valid until then. */
 export class Slabs {
-  /** By number. */
+  /** All slabs, indexed by their number. */
   readonly #slabs: (Slab | undefined)[] = [];
   readonly #freeNumbers: number[] = [];
   /** The slabs that take no more records, oldest first. */
   readonly #closed = new Set<Slab>();
-  #open: Slab | undefined;
+  #openSlab: Slab | undefined;
   /** Freed slabs that wait to be used again. Fresh memory costs a page fault for every 4 KiB. */
   readonly #spare: Slab[] = [];
   readonly #offsetBits: number;
@@ -62,7 +56,7 @@ export class Slabs {
 
   /** The memory of the slabs that have records. */
   get usedBytes(): number {
-    return (this.#closed.size + (this.#open === undefined ? 0 : 1)) * this.slabBytes;
+    return (this.#closed.size + (this.#openSlab === undefined ? 0 : 1)) * this.slabBytes;
   }
 
   get spareBytes(): number {
@@ -90,18 +84,22 @@ export class Slabs {
 
   /** True if a record with so many bytes of key, row and value isn't too large. */
   takes(bytes: number): boolean {
-    return sizeOf(bytes) <= RECORD_PART_MAX * this.slabBytes;
+    return alignedRecordSize(bytes) <= RECORD_FRACTION_MAX * this.slabBytes;
   }
 
-  /** Copies the three parts into a new record. @param value Empty: the record has none. */
+  /**
+   * Copies a key, its row and its large value into a new record.
+   *
+   * @param value Empty if the record has no large value.
+   */
   add(key: Uint8Array, row: Uint8Array, value: Uint8Array): Address {
-    const address = this.#append(sizeOf(key.length + row.length + value.length));
-    const { bytes, words } = this.#open!;
-    const at = address & this.#offsetMask;
-    words[at] = key.length << FLAG_BITS;
-    words[at + 1] = row.length;
-    words[at + 2] = value.length;
-    const start = 4 * at + HEAD_BYTES;
+    const address = this.#append(alignedRecordSize(key.length + row.length + value.length));
+    const { bytes, words } = this.#openSlab!;
+    const wordOffset = address & this.#offsetMask;
+    words[wordOffset] = key.length << FLAG_BITS;
+    words[wordOffset + 1] = row.length;
+    words[wordOffset + 2] = value.length;
+    const start = 4 * wordOffset + RECORD_HEADER_BYTES;
     bytes.set(key, start);
     bytes.set(row, start + key.length);
     if (value.length > 0) bytes.set(value, start + key.length + row.length);
@@ -111,29 +109,29 @@ export class Slabs {
   /** Replaces the row of a record in place. @returns False if the record has a value, or a row of another length. */
   overwrite(address: Address, row: Uint8Array): boolean {
     const { bytes, words } = this.#slabOf(address);
-    const at = address & this.#offsetMask;
-    if (words[at + 1] !== row.length || words[at + 2] !== 0) return false;
-    bytes.set(row, 4 * at + HEAD_BYTES + (words[at]! >>> FLAG_BITS));
-    words[at]! |= WAS_READ;
+    const wordOffset = address & this.#offsetMask;
+    if (words[wordOffset + 1] !== row.length || words[wordOffset + 2] !== 0) return false;
+    bytes.set(row, 4 * wordOffset + RECORD_HEADER_BYTES + (words[wordOffset]! >>> FLAG_BITS));
+    words[wordOffset]! |= WAS_READ;
     return true;
   }
 
   remove(address: Address): void {
     const slab = this.#slabOf(address);
-    const at = address & this.#offsetMask;
-    const size = sizeAt(slab.words, at);
-    slab.words[at]! |= REMOVED;
+    const wordOffset = address & this.#offsetMask;
+    const size = storedRecordSize(slab.words, wordOffset);
+    slab.words[wordOffset]! |= REMOVED;
     slab.liveBytes -= size;
     this.#liveBytes -= size;
   }
 
-  /** The memory that has the key of a record, from {@link keyStart} on. A search uses it, because a view would be an object. */
+  /** Returns the slab memory that contains a record's key, from {@link keyStart} on. Searches use it, because a view of the key would allocate an object. */
   bytesOf(address: Address): Buffer {
     return this.#slabOf(address).bytes;
   }
 
   keyStart(address: Address): number {
-    return 4 * (address & this.#offsetMask) + HEAD_BYTES;
+    return 4 * (address & this.#offsetMask) + RECORD_HEADER_BYTES;
   }
 
   keyLength(address: Address): number {
@@ -146,29 +144,33 @@ export class Slabs {
 
   row(address: Address): Uint8Array {
     const { memory, words } = this.#slabOf(address);
-    const at = address & this.#offsetMask;
-    return new Uint8Array(memory, 4 * at + HEAD_BYTES + (words[at]! >>> FLAG_BITS), words[at + 1]);
+    const wordOffset = address & this.#offsetMask;
+    return new Uint8Array(memory, 4 * wordOffset + RECORD_HEADER_BYTES + (words[wordOffset]! >>> FLAG_BITS), words[wordOffset + 1]);
   }
 
-  /** @returns `undefined` if the record lacks the large value of its row. */
+  /**
+   * Returns a record as a key-value, or `undefined` if the record lacks the large value to which its row refers.
+   *
+   * @returns `undefined` if the record lacks the large value of its row.
+   */
   keyValue(address: Address): PackedKeyValue | undefined {
     const { bytes, words } = this.#slabOf(address);
-    const at = address & this.#offsetMask;
-    const keyStart = 4 * at + HEAD_BYTES;
-    const row = keyStart + (words[at]! >>> FLAG_BITS);
-    const rowEnd = row + words[at + 1]!;
-    if (words[at + 2] === 0 && !isInline(bytes, row)) return undefined;
-    const valueStart = words[at + 2] === 0 ? row + LATEST_HEADER_BYTES : rowEnd;
+    const wordOffset = address & this.#offsetMask;
+    const keyStart = 4 * wordOffset + RECORD_HEADER_BYTES;
+    const rowStart = keyStart + (words[wordOffset]! >>> FLAG_BITS);
+    const rowEnd = rowStart + words[wordOffset + 1]!;
+    if (words[wordOffset + 2] === 0 && !isInline(bytes, rowStart)) return undefined;
+    const valueStart = words[wordOffset + 2] === 0 ? rowStart + LATEST_HEADER_BYTES : rowEnd;
     return new PackedKeyValue(
       bytes,
       keyStart,
-      row - keyStart,
+      rowStart - keyStart,
       valueStart,
-      rowEnd + words[at + 2]! - valueStart,
-      createOfLatest(bytes, row),
-      modOfLatest(bytes, row),
-      versionOfLatest(bytes, row),
-      leaseOfLatest(bytes, row),
+      rowEnd + words[wordOffset + 2]! - valueStart,
+      createOfLatest(bytes, rowStart),
+      modOfLatest(bytes, rowStart),
+      versionOfLatest(bytes, rowStart),
+      leaseOfLatest(bytes, rowStart),
     );
   }
 
@@ -178,9 +180,9 @@ export class Slabs {
 
   value(address: Address): Uint8Array {
     const { memory, words } = this.#slabOf(address);
-    const at = address & this.#offsetMask;
-    const start = 4 * at + HEAD_BYTES + (words[at]! >>> FLAG_BITS) + words[at + 1]!;
-    return new Uint8Array(memory, start, words[at + 2]);
+    const wordOffset = address & this.#offsetMask;
+    const start = 4 * wordOffset + RECORD_HEADER_BYTES + (words[wordOffset]! >>> FLAG_BITS) + words[wordOffset + 1]!;
+    return new Uint8Array(memory, start, words[wordOffset + 2]);
   }
 
   markRead(address: Address): void {
@@ -191,11 +193,15 @@ export class Slabs {
     return (this.#slabOf(address).words[address & this.#offsetMask]! & WAS_READ) !== 0;
   }
 
-  /** Frees a closed slab. Its memory is used again. @param rescue Gets each live record first, and must remove it. */
-  free(slab: Slab, rescue: (address: Address) => void): void {
+  /**
+   * Frees a closed slab for reuse.
+   *
+   * @param evacuate Is called first for each live record, and must remove it.
+   */
+  free(slab: Slab, evacuate: (address: Address) => void): void {
     const { words, number, usedBytes } = slab;
-    for (let at = 0; slab.liveBytes > 0 && 4 * at < usedBytes; at += sizeAt(words, at) / 4)
-      if ((words[at]! & REMOVED) === 0) rescue((number << this.#offsetBits) | at);
+    for (let wordOffset = 0; slab.liveBytes > 0 && 4 * wordOffset < usedBytes; wordOffset += storedRecordSize(words, wordOffset) / 4)
+      if ((words[wordOffset]! & REMOVED) === 0) evacuate((number << this.#offsetBits) | wordOffset);
     invariant(slab.liveBytes === 0, "a slab is freed without live records");
     this.#closed.delete(slab);
     slab.usedBytes = 0;
@@ -217,11 +223,11 @@ export class Slabs {
   }
 
   #append(size: number): Address {
-    if (this.#open === undefined || this.#open.usedBytes + size > this.slabBytes) {
-      if (this.#open !== undefined) this.#closed.add(this.#open);
-      this.#open = this.#spare.pop() ?? this.#allocate();
+    if (this.#openSlab === undefined || this.#openSlab.usedBytes + size > this.slabBytes) {
+      if (this.#openSlab !== undefined) this.#closed.add(this.#openSlab);
+      this.#openSlab = this.#spare.pop() ?? this.#allocate();
     }
-    const slab = this.#open;
+    const slab = this.#openSlab;
     const address = (slab.number << this.#offsetBits) | (slab.usedBytes >>> 2);
     slab.usedBytes += size;
     slab.liveBytes += size;
@@ -231,7 +237,7 @@ export class Slabs {
 
   #allocate(): Slab {
     const number = this.#freeNumbers.pop() ?? this.#slabs.length;
-    invariant((number + 1) * (this.slabBytes / 4) <= ADDRESSES, "the slabs have at most 8 GiB");
+    invariant((number + 1) * (this.slabBytes / 4) <= ADDRESS_COUNT, "the slabs have at most 8 GiB");
     const memory = new ArrayBuffer(this.slabBytes);
     const slab = {
       number,
@@ -247,10 +253,10 @@ export class Slabs {
 }
 
 /** The size of a record with this content, in whole words. */
-function sizeOf(contentBytes: number): number {
-  return (HEAD_BYTES + contentBytes + 3) & ~3;
+function alignedRecordSize(contentBytes: number): number {
+  return (RECORD_HEADER_BYTES + contentBytes + 3) & ~3;
 }
 
-function sizeAt(words: Uint32Array, at: number): number {
-  return sizeOf((words[at]! >>> FLAG_BITS) + words[at + 1]! + words[at + 2]!);
+function storedRecordSize(words: Uint32Array, wordOffset: number): number {
+  return alignedRecordSize((words[wordOffset]! >>> FLAG_BITS) + words[wordOffset + 1]! + words[wordOffset + 2]!);
 }

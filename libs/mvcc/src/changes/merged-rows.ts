@@ -3,11 +3,11 @@ import type { RemovedKeys } from "./removed-keys";
 import type { ChangedRow, Link, SortedRows } from "./sorted-rows";
 import type { Row, RowIterator } from "../model/view";
 
-/** What a batch has cost so far. */
+/** The work that an apply batch has done so far. */
 export interface BatchCost {
-  /** Rows that it has visited or changed. */
+  /** The number of rows that the batch has visited or changed. */
   rows: number;
-  /** Bytes that it has read or written, and may still hold. */
+  /** The bytes that the batch has read or written, and may still have in memory. */
   bytes: number;
 }
 
@@ -16,22 +16,22 @@ export interface MergedScan {
   readonly from: Uint8Array;
   readonly to: Uint8Array | undefined;
   readonly reverse: boolean;
-  /** Rows of `base` that are deleted without a change. */
+  /** The keys that a bulk deletion has removed from `base`. They have no entry among the changed rows. */
   readonly removed?: RemovedKeys | undefined;
-  /** Grows with each row. */
+  /** The batch's cost, to which the scan adds each row. */
   readonly cost: BatchCost;
 }
 
-/** The rows of a column with changes applied on top. It may miss changes that are added while it is in use. */
+/** An iterator that merges a column's stored rows with a batch's changes. It may miss changes that are added while it is in use. */
 export class MergedRows implements RowIterator {
   readonly #base: RowIterator;
   readonly #changes: SortedRows<ChangedRow>;
   readonly #scan: MergedScan;
   #link: Link<ChangedRow> | undefined;
-  #head: Row | undefined;
-  #pulled = false;
+  #baseRow: Row | undefined;
+  #isBaseRowLoaded = false;
 
-  /** Closes `base` at the end. */
+  /** @param base The scan of the stored rows. This iterator closes it when it is disposed. */
   constructor(base: RowIterator, changes: SortedRows<ChangedRow>, scan: MergedScan) {
     this.#base = base;
     this.#changes = changes;
@@ -49,16 +49,16 @@ export class MergedRows implements RowIterator {
     const { cost, removed, reverse } = this.#scan;
     for (;;) {
       cost.rows += 1;
-      if (!this.#pulled) {
-        this.#head = this.#base.next();
-        if (this.#head !== undefined && removed?.has(this.#head.key) === true) continue;
-        this.#pulled = true;
+      if (!this.#isBaseRowLoaded) {
+        this.#baseRow = this.#base.next();
+        if (this.#baseRow !== undefined && removed?.has(this.#baseRow.key) === true) continue;
+        this.#isBaseRowLoaded = true;
       }
       const link = this.#linkInBounds();
-      if (link === undefined) return this.#takeHead();
-      const order = this.#head === undefined ? 1 : this.#order(this.#head.key, link.key);
-      if (order < 0) return this.#takeHead();
-      if (order === 0) this.#pulled = false; // the change replaces this row
+      if (link === undefined) return this.#takeBaseRow();
+      const order = this.#baseRow === undefined ? 1 : this.#compareKeys(this.#baseRow.key, link.key);
+      if (order < 0) return this.#takeBaseRow();
+      if (order === 0) this.#isBaseRowLoaded = false; // the change replaces this row
       this.#link = reverse ? link.previous : link.next;
       const { row } = link.change;
       if (row !== undefined) return { key: link.key, value: row };
@@ -66,12 +66,12 @@ export class MergedRows implements RowIterator {
   }
 
   seek(key: Uint8Array): void {
-    if (this.#link !== undefined && this.#order(this.#link.key, key) < 0)
+    if (this.#link !== undefined && this.#compareKeys(this.#link.key, key) < 0)
       this.#link = this.#scan.reverse ? this.#changes.before(successorOf(key)) : this.#changes.from(key);
     // The base has already returned this row, so a seek there would lose it.
-    if (this.#pulled && (this.#head === undefined || this.#order(this.#head.key, key) >= 0)) return;
+    if (this.#isBaseRowLoaded && (this.#baseRow === undefined || this.#compareKeys(this.#baseRow.key, key) >= 0)) return;
     this.#base.seek(key);
-    this.#pulled = false;
+    this.#isBaseRowLoaded = false;
   }
 
   [Symbol.dispose](): void {
@@ -79,7 +79,7 @@ export class MergedRows implements RowIterator {
   }
 
   /** Compares in the direction of the scan. */
-  #order(a: Uint8Array, b: Uint8Array): number {
+  #compareKeys(a: Uint8Array, b: Uint8Array): number {
     return this.#scan.reverse ? compareBytes(b, a) : compareBytes(a, b);
   }
 
@@ -91,9 +91,9 @@ export class MergedRows implements RowIterator {
     return to === undefined || compareBytes(link.key, to) < 0 ? link : undefined;
   }
 
-  #takeHead(): Row | undefined {
-    const head = this.#head;
-    if (head !== undefined) this.#pulled = false;
+  #takeBaseRow(): Row | undefined {
+    const head = this.#baseRow;
+    if (head !== undefined) this.#isBaseRowLoaded = false;
     return head;
   }
 }

@@ -14,30 +14,27 @@ interface Span extends RemovedSpan {
   readonly main: Revision;
 }
 
-/**
- * Keys of the store that a batch has deleted. They have only a name, because an object for each of some hundred thousand keys takes
- * longer than its deletion.
- */
+/** The keys that a batch has removed from the store by bulk deletions. Only their binary strings are stored, because creating an object for each of some hundred thousand keys takes longer than deleting them. */
 export class RemovedKeys {
   readonly #spans: Span[] = [];
-  /** The deletion that isn't finished. */
+  /** The keys of the deletion that is in progress. */
   #names: string[] = [];
   #liveBytes: number[] = [];
-  /** The deleted keys that a later command of the batch has touched. Each of them has got a `LatestEntry`. */
-  readonly #recalled = new Set<string>();
+  /** The deleted keys that a later command of the batch has touched. Each of them was materialized: it now has a `LatestEntry`. */
+  readonly #materialized = new Set<string>();
   /** The revision that deleted each key. Filled only when a key between the bounds is looked up. After most large deletions none is. */
-  readonly #mains = new Map<string, Revision>();
-  #spansInMains = 0;
+  readonly #deleteRevisions = new Map<string, Revision>();
+  #indexedSpanCount = 0;
   /** The lowest and the highest key of the finished deletions. */
   #bounds: { readonly lowest: Uint8Array; readonly highest: Uint8Array } | undefined;
 
-  /** A deletion adds its keys in key order, and `finish` follows. */
+  /** Adds a key to the deletion that is in progress. Keys must come in order, and `finish` must follow the last one. */
   add(name: string, liveBytes: number): void {
     this.#names.push(name);
     this.#liveBytes.push(liveBytes);
   }
 
-  /** Ends a deletion. Its keys are found from now on. */
+  /** Ends the deletion that is in progress. Lookups find its keys from now on. */
   finish(main: Revision): void {
     const names = this.#names;
     if (names.length === 0) return;
@@ -53,42 +50,46 @@ export class RemovedKeys {
     this.#liveBytes = [];
   }
 
-  /** True if a range can have some of the keys. */
+  /** True if a range may contain some of the deleted keys. */
   overlaps(from: Uint8Array, to: Uint8Array | undefined): boolean {
     const bounds = this.#bounds;
     return bounds !== undefined && compareBytes(bounds.highest, from) >= 0 && isBefore(bounds.lowest, to);
   }
 
-  /** Also true for a key that was recalled. */
+  /** True if the key was deleted, even if it was materialized since. */
   has(key: Uint8Array): boolean {
-    return this.#mainOf(key) !== undefined;
+    return this.#findDeleteRevision(key) !== undefined;
   }
 
-  /** Notes that the key gets an entry. @returns The revision that deleted it; `undefined` if it isn't one of these. */
+  /**
+   * Records that the key gets a `LatestEntry`.
+   *
+   * @returns The revision that deleted the key; `undefined` if no bulk deletion did.
+   */
   recall(key: Uint8Array): Revision | undefined {
-    const main = this.#mainOf(key);
-    if (main !== undefined) this.#recalled.add(binaryString(key));
+    const main = this.#findDeleteRevision(key);
+    if (main !== undefined) this.#materialized.add(binaryString(key));
     return main;
   }
 
-  /** The keys that were not recalled. */
+  /** The deleted keys that were not materialized, grouped by deletion. */
   get spans(): readonly Span[] {
-    if (this.#recalled.size === 0) return this.#spans;
+    if (this.#materialized.size === 0) return this.#spans;
     return this.#spans.flatMap(({ names, liveBytes, main }) => {
-      const isLeft = (_each: unknown, at: number): boolean => !this.#recalled.has(names[at]!);
-      const left = { names: names.filter(isLeft), liveBytes: liveBytes.filter(isLeft), main };
-      return left.names.length === 0 ? [] : left;
+      const isRemaining = (_each: unknown, index: number): boolean => !this.#materialized.has(names[index]!);
+      const remaining = { names: names.filter(isRemaining), liveBytes: liveBytes.filter(isRemaining), main };
+      return remaining.names.length === 0 ? [] : remaining;
     });
   }
 
-  #mainOf(key: Uint8Array): Revision | undefined {
+  #findDeleteRevision(key: Uint8Array): Revision | undefined {
     const bounds = this.#bounds;
     if (bounds === undefined || compareBytes(key, bounds.lowest) < 0 || compareBytes(key, bounds.highest) > 0)
       return undefined;
-    for (; this.#spansInMains < this.#spans.length; this.#spansInMains += 1) {
-      const { names, main } = this.#spans[this.#spansInMains]!;
-      for (const name of names) this.#mains.set(name, main);
+    for (; this.#indexedSpanCount < this.#spans.length; this.#indexedSpanCount += 1) {
+      const { names, main } = this.#spans[this.#indexedSpanCount]!;
+      for (const name of names) this.#deleteRevisions.set(name, main);
     }
-    return this.#mains.get(binaryString(key));
+    return this.#deleteRevisions.get(binaryString(key));
   }
 }

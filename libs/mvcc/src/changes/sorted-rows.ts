@@ -15,7 +15,7 @@ export interface ChangedLatestRow extends ChangedRow {
   readonly largeValue: Uint8Array | undefined;
 }
 
-/** 1: the key was created, -1: deleted, 0: neither. */
+/** Returns how a change affects the number of keys: 1 if it creates the key, -1 if it deletes it, and otherwise 0. */
 export function differenceOf({ row, stored }: ChangedLatestRow): 1 | 0 | -1 {
   if ((row !== undefined) === stored) return 0;
   return stored ? -1 : 1;
@@ -33,19 +33,19 @@ export interface Link<T> {
 const PAGE_LINKS_MAX = 256;
 
 interface Page<T> {
-  /** No link of the page is below it, and all links of earlier pages are. */
+  /** The page's lower bound: no link of this page is below it, and all links of earlier pages are. */
   readonly key: Uint8Array;
   readonly links: Link<T>[];
 }
 
-/** The changed rows of one column. Each is sorted in once, and only when a scan needs it. */
+/** The changed rows of one column. They are sorted lazily: each row is inserted into the order once, when a scan first needs it. */
 export class SortedRows<T extends ChangedRow> {
   readonly #rows: T[] = [];
   #sortedCount = 0;
   readonly #pages: Page<T>[] = [{ key: EMPTY_BYTES, links: [] }];
   #last: Link<T> | undefined;
 
-  /** Each key at most once. */
+  /** Adds a changed row. Each key may be added only once. */
   add(row: T): void {
     this.#rows.push(row);
   }
@@ -58,7 +58,7 @@ export class SortedRows<T extends ChangedRow> {
   /** The first row at or after `key`. */
   from(key: Uint8Array): Link<T> | undefined {
     this.#sort();
-    const { links } = this.#pages[this.#pageOf(key)]!;
+    const { links } = this.#pages[this.#findPageIndex(key)]!;
     return links[indexOfKey(links, key)] ?? links.at(-1)?.next;
   }
 
@@ -76,22 +76,22 @@ export class SortedRows<T extends ChangedRow> {
 
   #insert(change: T): void {
     const { key } = change;
-    const page = this.#pageOf(key);
-    const { links } = this.#pages[page]!;
-    const at = indexOfKey(links, key);
-    const next = links[at] ?? links.at(-1)?.next;
+    const pageIndex = this.#findPageIndex(key);
+    const { links } = this.#pages[pageIndex]!;
+    const index = indexOfKey(links, key);
+    const next = links[index] ?? links.at(-1)?.next;
     const link: Link<T> = { key, change, previous: next === undefined ? this.#last : next.previous, next };
     if (link.previous !== undefined) link.previous.next = link;
     if (next === undefined) this.#last = link;
     else next.previous = link;
-    links.splice(at, 0, link);
+    links.splice(index, 0, link);
     if (links.length <= PAGE_LINKS_MAX) return;
     const upper = links.splice(PAGE_LINKS_MAX / 2);
-    this.#pages.splice(page + 1, 0, { key: upper[0]!.key, links: upper });
+    this.#pages.splice(pageIndex + 1, 0, { key: upper[0]!.key, links: upper });
   }
 
   /** Index of the last page that begins before `key`, or of the first page. */
-  #pageOf(key: Uint8Array): number {
+  #findPageIndex(key: Uint8Array): number {
     return indexOfKey(this.#pages, key, 1) - 1;
   }
 }

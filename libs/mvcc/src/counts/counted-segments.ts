@@ -12,7 +12,7 @@ export interface Amount {
 export interface Segment extends Amount {
   from: Uint8Array;
   readonly to: Uint8Array | undefined;
-  /** The number of its keys when they were read. It is high if they are too long to be borders. */
+  /** The number of keys that the segment had when it was read. It is above the usual size if its keys are too long to be boundaries. */
   readonly readCount?: number;
 }
 
@@ -26,12 +26,12 @@ export interface Place {
   readonly segment: Segment | undefined;
 }
 
-/** Heap bytes of a segment, without the bytes of its border. */
+/** The heap memory of a segment, without the bytes of its boundary key. */
 const SEGMENT_OVERHEAD_BYTES = 300;
-/** Larger segments would save no reads. */
+/** The upper limit for the usual size of a segment. Larger segments would save no reads. */
 const SEGMENT_KEYS_MAX = 1 << 30;
 
-/** Counted segments of the key space. They never overlap. If they need too much memory, neighbours are joined. */
+/** A sorted list of key ranges (segments) whose key counts are known. Segments never overlap. If they need too much memory, neighbours are merged. */
 export class CountedSegments {
   readonly #bytesMax: number;
   readonly #segmentKeysMin: number;
@@ -40,7 +40,7 @@ export class CountedSegments {
   #segments: Segment[] = [];
   #bytes = 0;
   /** The last changed segment. It is tried first, because keys often change in order. */
-  #changed: Segment | undefined;
+  #lastChanged: Segment | undefined;
 
   constructor({ bytesMax, segmentKeys }: { readonly bytesMax: number; readonly segmentKeys: number }) {
     this.#bytesMax = bytesMax;
@@ -53,7 +53,7 @@ export class CountedSegments {
     return this.#segmentKeys;
   }
 
-  /** The segment with `key`. */
+  /** Returns the segment that contains `key`, if there is one. */
   at(key: Uint8Array): Segment | undefined {
     const segment = this.#segments[this.#indexAfter(key) - 1];
     return segment !== undefined && isBefore(key, segment.to) ? segment : undefined;
@@ -72,14 +72,14 @@ export class CountedSegments {
     const head = segments[first];
     const last = segments[end - 1];
     if (head === undefined || last === undefined || first >= end) return undefined;
-    if (!equalBytes(head.from, from) || !isSameBorder(last.to, to)) return undefined;
+    if (!equalBytes(head.from, from) || !isSameBoundary(last.to, to)) return undefined;
     let { count, bytes } = head;
     for (let index = first + 1; index < end; index += 1) {
       const segment = segments[index]!;
-      const border = segments[index - 1]!.to!;
-      if (segment.from !== border) {
-        if (!equalBytes(segment.from, border)) return undefined;
-        segment.from = border; // so that the next call needs no comparison
+      const boundary = segments[index - 1]!.to!;
+      if (segment.from !== boundary) {
+        if (!equalBytes(segment.from, boundary)) return undefined;
+        segment.from = boundary; // so that the next call needs no comparison
       }
       count += segment.count;
       bytes += segment.bytes;
@@ -87,11 +87,15 @@ export class CountedSegments {
     return { count, bytes };
   }
 
-  /** Passes the whole segments from the border `from` on that fit into `bytes`. @returns The next border, and the bytes left. */
+  /**
+   * Skips the whole segments, from the boundary `from` on, that fit into `bytes`.
+   *
+   * @returns The next boundary, and the bytes that are left.
+   */
   skip(from: Uint8Array, bytes: number): { readonly from: Uint8Array; readonly bytes: number } {
     for (let index = this.#indexAt(from); ; index += 1) {
       const segment = this.#segments[index];
-      if (segment?.to === undefined || segment.bytes > bytes || !isSameBorder(segment.from, from))
+      if (segment?.to === undefined || segment.bytes > bytes || !isSameBoundary(segment.from, from))
         return { from, bytes };
       from = segment.to;
       bytes -= segment.bytes;
@@ -120,49 +124,53 @@ export class CountedSegments {
     if (this.at(key)?.count !== 0) index += 1;
     let gap: Gap | undefined;
     for (let next = this.#segments[index]; next?.count === 0; next = this.#segments[(index += 1)]) {
-      if (next.to === undefined || (gap !== undefined && !isSameBorder(gap.to, next.from))) break;
+      if (next.to === undefined || (gap !== undefined && !isSameBoundary(gap.to, next.from))) break;
       gap = { from: gap?.from ?? next.from, to: next.to };
     }
     return gap;
   }
 
-  /** Adds neighbours in key order. They must not overlap other segments. */
+  /** Adds adjacent segments, given in key order. They must not overlap existing ones. */
   add(segments: readonly Segment[]): void {
     this.#insert(this.#indexAfter(segments[0]!.from), 0, segments);
   }
 
-  /** Replaces a segment by neighbours with the same outer bounds. */
+  /** Replaces a segment by adjacent segments that cover the same range. */
   replace(segment: Segment, segments: readonly Segment[]): void {
-    this.#bytes -= bytesOf(segment);
+    this.#bytes -= segmentMemoryBytes(segment);
     this.#insert(this.#indexAfter(segment.from) - 1, 1, segments);
   }
 
-  /** @returns The segment in which `key` has changed; `undefined` if that part isn't counted. */
-  change(key: Uint8Array, difference: number, grownBytes: number): Segment | undefined {
-    const last = this.#changed;
-    const isSame = last !== undefined && compareBytes(last.from, key) <= 0 && isBefore(key, last.to);
-    const segment = isSame ? last : this.at(key);
+  /**
+   * Updates the counts of the segment that contains `key`.
+   *
+   * @returns That segment; `undefined` if the key's range isn't counted yet.
+   */
+  change(key: Uint8Array, countDelta: number, bytesDelta: number): Segment | undefined {
+    const last = this.#lastChanged;
+    const isInLastSegment = last !== undefined && compareBytes(last.from, key) <= 0 && isBefore(key, last.to);
+    const segment = isInLastSegment ? last : this.at(key);
     if (segment !== undefined) {
-      segment.count += difference;
-      segment.bytes += grownBytes;
+      segment.count += countDelta;
+      segment.bytes += bytesDelta;
     }
-    this.#changed = segment;
+    this.#lastChanged = segment;
     return segment;
   }
 
-  /** The first part that isn't counted yet, or the first segment that is `wanted`. */
-  firstPlace(wanted: (segment: Segment) => boolean): Place | undefined {
+  /** Returns the first region that isn't counted yet, or the first segment for which `matches` is true. */
+  firstPlace(matches: (segment: Segment) => boolean): Place | undefined {
     let from: Uint8Array | undefined = EMPTY_BYTES;
     for (const segment of this.#segments) {
-      if (!isSameBorder(segment.from, from)) return { from, to: segment.from, segment: undefined };
-      if (wanted(segment)) return { from: segment.from, to: segment.to, segment };
+      if (!isSameBoundary(segment.from, from)) return { from, to: segment.from, segment: undefined };
+      if (matches(segment)) return { from: segment.from, to: segment.to, segment };
       if (segment.to === undefined) return undefined;
       from = segment.to;
     }
     return { from, to: undefined, segment: undefined };
   }
 
-  /** Joins neighbours until half of the memory is free, so that this happens rarely. */
+  /** Enforces the memory limit. If it is exceeded, neighbours are merged until half of the memory is free, so that this happens rarely. */
   makeRoom(): void {
     if (this.#bytes <= this.#bytesMax) return;
     for (;;) {
@@ -180,11 +188,11 @@ export class CountedSegments {
   #join(): void {
     const joined: Segment[] = [];
     this.#bytes = 0;
-    this.#changed = undefined;
+    this.#lastChanged = undefined;
     let last: Segment | undefined;
     for (const segment of this.#segments) {
       const fits = last !== undefined && last.count + segment.count <= this.#segmentKeys;
-      if (fits && last!.to !== undefined && isSameBorder(last!.to, segment.from)) {
+      if (fits && last!.to !== undefined && isSameBoundary(last!.to, segment.from)) {
         last = {
           from: last!.from,
           to: segment.to,
@@ -192,18 +200,21 @@ export class CountedSegments {
           bytes: last!.bytes + segment.bytes,
         };
         joined[joined.length - 1] = last;
-      } else joined.push((last = segment));
+      } else {
+        last = segment;
+        joined.push(segment);
+      }
     }
-    for (const segment of joined) this.#bytes += bytesOf(segment);
+    for (const segment of joined) this.#bytes += segmentMemoryBytes(segment);
     this.#segments = joined;
   }
 
   #insert(index: number, replaced: number, segments: readonly Segment[]): void {
-    const behind = this.#segments.splice(index).slice(replaced);
+    const following = this.#segments.splice(index).slice(replaced);
     pushAll(this.#segments, segments);
-    pushAll(this.#segments, behind);
-    for (const segment of segments) this.#bytes += bytesOf(segment);
-    this.#changed = undefined;
+    pushAll(this.#segments, following);
+    for (const segment of segments) this.#bytes += segmentMemoryBytes(segment);
+    this.#lastChanged = undefined;
   }
 
   /** Index of the first segment that begins after `key`. */
@@ -216,22 +227,22 @@ export class CountedSegments {
     return this.#search((from) => compareBytes(from, key) < 0);
   }
 
-  #search(isBeforeIt: (from: Uint8Array) => boolean): number {
+  #search(isBeforeTarget: (from: Uint8Array) => boolean): number {
     let from = 0;
     let to = this.#segments.length;
     while (from < to) {
       const middle = (from + to) >>> 1;
-      if (isBeforeIt(this.#segments[middle]!.from)) from = middle + 1;
+      if (isBeforeTarget(this.#segments[middle]!.from)) from = middle + 1;
       else to = middle;
     }
     return from;
   }
 }
 
-function isSameBorder(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
+function isSameBoundary(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
   return a === b || (a !== undefined && b !== undefined && equalBytes(a, b));
 }
 
-function bytesOf({ from }: Segment): number {
+function segmentMemoryBytes({ from }: Segment): number {
   return from.length + SEGMENT_OVERHEAD_BYTES;
 }

@@ -22,32 +22,32 @@ export interface CountedViewOptions {
   readonly bytesMax?: number;
   /** See `KeyCountsOptions`. */
   readonly segmentKeys?: number;
-  /** Gets each key that is counted or created, and so every key once all are counted. The key is borrowed, and may come again. */
+  /** Is called for each key that is counted or created, and so for every key once all are counted. The key is valid only during the call, and may be passed more than once. */
   readonly sawKey?: ((key: Uint8Array) => void) | undefined;
 }
 
-/** The counts at past revisions get this part of `bytesMax` on top. */
-const PAST_PART = 1 / 2;
-/** The first page of a list reads at most so many keys to tell later pages the count. */
-const LISTED_READS_MAX = 4096;
+/** The additional memory for the counts at past revisions, as a fraction of `bytesMax`. */
+const PAST_COUNTS_FRACTION = 1 / 2;
+/** How many keys the first page of a paginated list reads at most, to compute the count for the later pages. */
+const FIRST_PAGE_READS_MAX = 4096;
 
 /** A view that counts keys at the current and at past revisions without reading all of them each time. */
 export class CountedView implements ReadView {
-  readonly #present: KeyCounts;
-  readonly #past: PastCounts;
+  readonly #currentCounts: KeyCounts;
+  readonly #pastCounts: PastCounts;
   readonly values: ReadView["values"];
   readonly hasLastingValues: ReadView["hasLastingValues"];
-  readonly #sawKey: CountedViewOptions["sawKey"];
+  readonly #onKey: CountedViewOptions["sawKey"];
 
   constructor(
     private readonly view: ReadView,
-    { bytesMax = 4 << 20, sawKey, ...options }: CountedViewOptions = {},
+    { bytesMax = 4 << 20, sawKey: onKey, ...options }: CountedViewOptions = {},
   ) {
-    this.#sawKey = sawKey;
+    this.#onKey = onKey;
     this.values = view.values;
     this.hasLastingValues = view.hasLastingValues;
-    this.#present = new KeyCounts((from, to) => this.#presentKeys(from, to), { bytesMax, ...options });
-    this.#past = new PastCounts((at, from, to) => this.#keysAt(at, from, to), PAST_PART * bytesMax);
+    this.#currentCounts = new KeyCounts((from, to) => this.#openCurrentKeys(from, to), { bytesMax, ...options });
+    this.#pastCounts = new PastCounts((at, from, to) => this.#openPastKeys(at, from, to), PAST_COUNTS_FRACTION * bytesMax);
   }
 
   get(column: MvccColumn, key: Uint8Array): Uint8Array | undefined {
@@ -62,7 +62,7 @@ export class CountedView implements ReadView {
     // A forward scan skips the segments at its start that the counts show to be empty. RocksDB would step over each deleted key there, for
     // as long as it keeps the tombstones.
     const maySkip = column === "latest" && options?.reverse !== true && options?.seeksBack !== true;
-    return this.view.scan(column, maySkip ? this.#present.startOf(from, to) : from, to, options);
+    return this.view.scan(column, maySkip ? this.#currentCounts.startOf(from, to) : from, to, options);
   }
 
   readNamed(column: MvccColumn, scan: NamedScan): NamedRows | undefined {
@@ -70,79 +70,79 @@ export class CountedView implements ReadView {
   }
 
   countKeys(from: Uint8Array, to: Uint8Array | undefined, { at, readMax, lastKeys }: CountOptions): KeyCount {
-    if (at !== undefined) return this.#past.count(at, from, to, readMax);
-    const counted = this.#present.count(from, to, readMax);
-    return lastKeys === undefined ? counted : { ...counted, tail: this.#present.tail(from, to, lastKeys) };
+    if (at !== undefined) return this.#pastCounts.count(at, from, to, readMax);
+    const counted = this.#currentCounts.count(from, to, readMax);
+    return lastKeys === undefined ? counted : { ...counted, tail: this.#currentCounts.tail(from, to, lastKeys) };
   }
 
   listed(keys: ListedKeys): void {
     const countAll = (): number | undefined => {
-      const { count, next } = this.#present.count(keys.from, keys.to, LISTED_READS_MAX);
+      const { count, next } = this.#currentCounts.count(keys.from, keys.to, FIRST_PAGE_READS_MAX);
       return next === undefined ? count : undefined;
     };
-    this.#past.listed(keys, keys.isCurrent ? countAll : undefined);
+    this.#pastCounts.listed(keys, keys.isCurrent ? countAll : undefined);
   }
 
   /** Counts the current keys of a range, with their bytes. Stops after about `readMax` read keys. */
   measure(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeySize {
-    return this.#present.measure(from, to, readMax);
+    return this.#currentCounts.measure(from, to, readMax);
   }
 
   /** See {@link KeyCounts.refineAround}. */
-  countAround(border: Uint8Array, readMax: number): boolean {
-    return this.#present.refineAround(border, readMax);
+  countAround(boundary: Uint8Array, readMax: number): boolean {
+    return this.#currentCounts.refineAround(boundary, readMax);
   }
 
   /** See {@link KeyCounts.keyAtByte}. */
   keyAtByte(from: Uint8Array, to: Uint8Array | undefined, bytes: number): Uint8Array | undefined {
-    return this.#present.keyAtByte(from, to, bytes);
+    return this.#currentCounts.keyAtByte(from, to, bytes);
   }
 
-  /** Must be called for every change of `latest` before the next count. */
+  /** Applies changes of `latest` to the counts. It must be called for every change before the next count. */
   changed(rows: Iterable<ChangedLatestRow>, removed: readonly RemovedSpan[] = []): void {
-    for (const span of removed) this.#present.remove(span);
+    for (const span of removed) this.#currentCounts.remove(span);
     for (const row of rows) {
-      const difference = differenceOf(row);
-      if (difference === 1) this.#sawKey?.(row.key);
-      const grownBytes = liveBytesOf(row.key, row.row) - row.liveBytesBefore;
-      if (difference !== 0 || grownBytes !== 0) this.#present.change(row.key, difference, grownBytes);
+      const countDelta = differenceOf(row);
+      if (countDelta === 1) this.#onKey?.(row.key);
+      const bytesDelta = liveBytesOf(row.key, row.row) - row.liveBytesBefore;
+      if (countDelta !== 0 || bytesDelta !== 0) this.#currentCounts.change(row.key, countDelta, bytesDelta);
     }
   }
 
-  /** False while `countAhead` has something to do. */
+  /** True once all keys are counted, so that `countAhead` has nothing left to do. */
   get isCounted(): boolean {
-    return this.#present.isRefined;
+    return this.#currentCounts.isRefined;
   }
 
   /** The number of all keys; `undefined` until `countAhead` has counted them. */
   get keyCount(): number | undefined {
-    return this.#present.total;
+    return this.#currentCounts.total;
   }
 
-  /** The bytes of all keys and their current values; `undefined` like `keyCount`. */
+  /** The bytes of all keys and their current values; `undefined` until `countAhead` has counted them. */
   get liveBytes(): number | undefined {
-    return this.#present.totalBytes;
+    return this.#currentCounts.totalBytes;
   }
 
   /** Reads about `readMax` keys now, so that later counts read fewer. */
   countAhead(readMax: number): void {
-    this.#present.refine(readMax);
+    this.#currentCounts.refine(readMax);
   }
 
-  #presentKeys(from: Uint8Array, to: Uint8Array | undefined): KeyReader {
+  #openCurrentKeys(from: Uint8Array, to: Uint8Array | undefined): KeyReader {
     const rows = this.view.scan("latest", from, to);
     return {
       next: () => {
         const row = rows.next();
-        if (row !== undefined) this.#sawKey?.(row.key);
+        if (row !== undefined) this.#onKey?.(row.key);
         return row && { key: row.key, bytes: liveBytesOf(row.key, row.value) };
       },
       [Symbol.dispose]: () => rows[Symbol.dispose](),
     };
   }
 
-  #keysAt(at: Revision, from: Uint8Array, to: Uint8Array | undefined): KeyReader {
-    const versions = new PastVersions(this.view, { key: from, rangeEnd: to ?? TO_THE_END }, at);
+  #openPastKeys(revision: Revision, from: Uint8Array, to: Uint8Array | undefined): KeyReader {
+    const versions = new PastVersions(this.view, { key: from, rangeEnd: to ?? TO_THE_END }, revision);
     return { next: () => versions.next(), [Symbol.dispose]: () => versions.close() };
   }
 }

@@ -5,16 +5,16 @@
  * pages of 500 gets such a count with each page. etcd counts in its index, which holds every key in memory. Here the keys are on disk, and
  * scanning the rest of the range for each page would take time in the square of the range's size.
  *
- * So the key space is divided at some keys, the *borders*, into *segments* of about 512 keys. The number of keys and bytes in each segment
+ * So the key space is divided at some keys, the *boundaries*, into *segments* of about 512 keys. The number of keys and bytes in each segment
  * is remembered, and each write updates its segment. A count adds up whole segments, and reads keys only near its two ends:
  *
- *    borders   a         f         m         t
+ *    bounds    a         f         m         t
  *    keys      |   512   |   530   |   498   |
  *
- * To count from "c" to "t", the keys from "c" to "f" are read, and 530 and 498 are added. "c" then becomes a border, so the same count
- * needs no read the next time. A short range is simply read, and gets borders only if it is counted often.
+ * To count from "c" to "t", the keys from "c" to "f" are read, and 530 and 498 are added. "c" then becomes a boundary, so the same count
+ * needs no read the next time. A short range is simply read, and gets boundaries only if it is counted often.
  *
- * The counts are only in memory, because storing them would add a write to every put. So they must be made again after a start. `refine`
+ * The counts are only in memory, because storing them would add a write to every put. So they must be rebuilt after a restart. `refine`
  * does that in small steps, and also divides segments that have grown. If the segments need too much memory, neighbours are joined. Counts
  * stay exact then, but read more keys.
  */
@@ -29,10 +29,14 @@ export interface KeyReader extends Disposable {
   next(): { readonly key: Uint8Array; readonly bytes?: number } | undefined;
 }
 
-/** @param to `undefined`: no upper end. */
+/**
+ * Opens a reader for the keys of a range.
+ *
+ * @param to `undefined` means no upper bound.
+ */
 export type OpenKeys = (from: Uint8Array, to: Uint8Array | undefined) => KeyReader;
 
-/** Also has the bytes of the counted keys and their values. */
+/** A key count, with the bytes of the counted keys and their values. */
 export interface KeySize extends KeyCount {
   readonly bytes: number;
 }
@@ -44,25 +48,22 @@ export interface KeyCountsOptions {
   readonly segmentKeys?: number;
 }
 
-/** A range with at most this part of a segment's keys is counted by reading it. Keeping its borders wouldn't pay off. */
-const SHORT_PART = 1 / 8;
+/** The size of a short range, as a fraction of a segment's keys. A short range is counted by reading it, because storing its boundaries wouldn't pay off. */
+const SHORT_RANGE_FRACTION = 1 / 8;
 /** A segment is divided when it has more than this many times the usual number of keys. */
 const GROWTH_MAX = 4;
-/** Keys that are read before their segments are added. */
+/** How many keys are read at most before their segments are added. */
 const ADDED_KEYS_MAX = 100_000;
-/** Longer keys are not used as borders, so that many borders fit into memory. */
-const BORDER_BYTES_MAX = 1024;
-/**
- * A short range gets borders once it has been counted this often. It has few keys, but each scan of it may have to skip any number of
- * deleted ones.
- */
+/** The longest key that is used as a boundary, so that many boundaries fit into memory. */
+const BOUNDARY_BYTES_MAX = 1024;
+/** A short range gets boundaries once it has been counted this often. It has few keys, but each scan of it may have to skip any number of RocksDB tombstones. */
 const SHORT_COUNTS_MAX = 8;
-/** Short ranges whose counts are remembered. */
+/** For how many short ranges the number of count requests is tracked. */
 const SHORT_RANGES_MAX = 1024;
 
 /** The counts of the current keys. */
 export class KeyCounts {
-  readonly #open: OpenKeys;
+  readonly #openKeys: OpenKeys;
   readonly #segments: CountedSegments;
   /** How often each short range was counted, by its start as a binary string. */
   readonly #shortCounts = new Map<string, number>();
@@ -70,7 +71,7 @@ export class KeyCounts {
   #total: Amount | undefined;
 
   constructor(open: OpenKeys, options: KeyCountsOptions) {
-    this.#open = open;
+    this.#openKeys = open;
     this.#segments = new CountedSegments({ segmentKeys: 512, ...options });
   }
 
@@ -84,12 +85,16 @@ export class KeyCounts {
     return this.#total?.count;
   }
 
-  /** The bytes of all keys and values; `undefined` like `total`. */
+  /** The bytes of all keys and values; `undefined` until `refine` has counted them. */
   get totalBytes(): number | undefined {
     return this.#total?.bytes;
   }
 
-  /** @param readMax Stops after about this many read keys. 1 or more. */
+  /**
+   * Counts the keys of a range.
+   *
+   * @param readMax The count stops after it has read about this many keys. At least 1.
+   */
   count(from: Uint8Array, to: Uint8Array | undefined, readMax = Number.POSITIVE_INFINITY): KeyCount {
     const { count, read, next } = this.measure(from, to, readMax);
     return { count, read, next };
@@ -98,15 +103,15 @@ export class KeyCounts {
   /** Like `count`, with the bytes. */
   measure(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeySize {
     if (!isBefore(from, to)) return { count: 0, bytes: 0, read: 0, next: undefined };
-    const known = this.#segments.sum(from, to);
-    if (known !== undefined) return { ...known, read: 0, next: undefined };
-    const hasBorders = from.length <= BORDER_BYTES_MAX && (to?.length ?? 0) <= BORDER_BYTES_MAX;
-    const first = this.#countByReading(
+    const cached = this.#segments.sum(from, to);
+    if (cached !== undefined) return { ...cached, read: 0, next: undefined };
+    const canBeBoundaries = from.length <= BOUNDARY_BYTES_MAX && (to?.length ?? 0) <= BOUNDARY_BYTES_MAX;
+    const scanned = this.#countByReading(
       from,
       to,
-      hasBorders ? SHORT_PART * this.#segments.segmentKeys : readMax,
+      canBeBoundaries ? SHORT_RANGE_FRACTION * this.#segments.segmentKeys : readMax,
     );
-    if (!hasBorders || (first.next === undefined && !this.#isOftenCounted(from))) return first;
+    if (!canBeBoundaries || (scanned.next === undefined && !this.#isOftenCounted(from))) return scanned;
     const counted = this.#countSegments(Uint8Array.from(from), to && Uint8Array.from(to), readMax);
     this.#segments.makeRoom();
     return counted;
@@ -117,7 +122,7 @@ export class KeyCounts {
     return this.#segments.tail(from, to, keys);
   }
 
-  /** Returns a start for the range that skips no key, but skips the empty segments at its beginning. */
+  /** Returns the key at which a scan of the range can start: after the empty segments at its beginning, but before any existing key. */
   startOf(from: Uint8Array, to: Uint8Array | undefined): Uint8Array {
     const gap = this.#segments.gapNear(from);
     if (gap === undefined || !isBefore(gap.from, to)) return from;
@@ -125,25 +130,25 @@ export class KeyCounts {
     return isBefore(gap.to, to) ? gap.to : to!;
   }
 
-  /** Returns the key with which a range that was measured exceeds `bytes`; `undefined` if that would take many reads. */
+  /** Returns the key at which the cumulative size of a range exceeds `bytes`, or `undefined` if finding it would take many reads. The range must have been measured. */
   keyAtByte(from: Uint8Array, to: Uint8Array | undefined, bytes: number): Uint8Array | undefined {
-    const near = this.#segments.skip(from, bytes);
-    using keys = this.#open(near.from, to);
-    for (let read = 0, left = near.bytes; read <= GROWTH_MAX * this.#segments.segmentKeys; read += 1) {
+    const skipped = this.#segments.skip(from, bytes);
+    using keys = this.#openKeys(skipped.from, to);
+    for (let read = 0, bytesLeft = skipped.bytes; read <= GROWTH_MAX * this.#segments.segmentKeys; read += 1) {
       const row = keys.next();
-      left -= row?.bytes ?? 0;
-      if (row === undefined || left < 0) return row?.key;
+      bytesLeft -= row?.bytes ?? 0;
+      if (row === undefined || bytesLeft < 0) return row?.key;
     }
     return undefined;
   }
 
   /** Must be called for each key that is created (1) or deleted (-1), or whose size changes (0). */
-  change(key: Uint8Array, difference: 1 | 0 | -1, grownBytes = 0): void {
+  change(key: Uint8Array, countDelta: 1 | 0 | -1, bytesDelta = 0): void {
     if (this.#total !== undefined) {
-      this.#total.count += difference;
-      this.#total.bytes += grownBytes;
+      this.#total.count += countDelta;
+      this.#total.bytes += bytesDelta;
     }
-    const segment = this.#segments.change(key, difference, grownBytes);
+    const segment = this.#segments.change(key, countDelta, bytesDelta);
     if (segment !== undefined && this.#hasGrown(segment)) this.#isRefined = false;
   }
 
@@ -151,46 +156,45 @@ export class KeyCounts {
   remove({ names, liveBytes }: RemovedSpan): void {
     if (this.#total !== undefined) {
       this.#total.count -= names.length;
-      for (let at = 0; at < names.length; at += 1) this.#total.bytes -= liveBytes[at]!;
+      for (let index = 0; index < names.length; index += 1) this.#total.bytes -= liveBytes[index]!;
     }
-    for (let at = 0; at < names.length;) {
-      const key = bytesOfBinaryString(names[at]!);
+    for (let index = 0; index < names.length;) {
+      const key = bytesOfBinaryString(names[index]!);
       const segment = this.#segments.at(key);
       const to = segment === undefined ? this.#segments.nextFrom(key) : segment.to;
       const end = to && binaryString(to);
-      const first = at;
+      const first = index;
       let bytes = 0;
-      for (; at < names.length && (end === undefined || names[at]! < end); at += 1) bytes += liveBytes[at]!;
-      this.#segments.change(key, first - at, -bytes);
+      for (; index < names.length && (end === undefined || names[index]! < end); index += 1) bytes += liveBytes[index]!;
+      this.#segments.change(key, first - index, -bytes);
     }
   }
 
   /** Counts ahead: reads about `readMax` keys in parts that are not counted yet or have grown. */
   refine(readMax: number): void {
-    const place = this.#segments.firstPlace((segment) => this.#hasGrown(segment));
-    this.#isRefined = place === undefined;
-    if (place === undefined) this.#total ??= this.#segments.sum(EMPTY_BYTES, undefined);
-    else this.#refine(place, readMax);
+    const region = this.#segments.firstPlace((segment) => this.#hasGrown(segment));
+    this.#isRefined = region === undefined;
+    if (region === undefined) this.#total ??= this.#segments.sum(EMPTY_BYTES, undefined);
+    else this.#refine(region, readMax);
   }
 
   /**
-   * Does a step of `refine` in the segment around `border`, if that segment has grown large. Setting a border reads the rest of its segment
-   * at once, which could otherwise be any number of keys.
+   * Does a step of `refine` in the segment around `boundary`, if that segment has grown large. Setting a boundary reads the rest of its segment at once, which could otherwise be any number of keys.
    *
    * @returns False if there was nothing to do.
    */
-  refineAround(border: Uint8Array, readMax: number): boolean {
-    const segment = this.#segments.at(border);
-    if (segment === undefined || !this.#hasGrown(segment) || compareBytes(segment.from, border) === 0)
+  refineAround(boundary: Uint8Array, readMax: number): boolean {
+    const segment = this.#segments.at(boundary);
+    if (segment === undefined || !this.#hasGrown(segment) || compareBytes(segment.from, boundary) === 0)
       return false;
     this.#refine({ from: segment.from, to: segment.to, segment }, readMax);
     return true;
   }
 
-  #refine(place: Place, readMax: number): void {
-    const read = this.#read(place.from, place.to, readMax);
-    if (place.segment === undefined) this.#segments.add(read);
-    else this.#segments.replace(place.segment, withRest(place.segment, read));
+  #refine(region: Place, readMax: number): void {
+    const segments = this.#readSegments(region.from, region.to, readMax);
+    if (region.segment === undefined) this.#segments.add(segments);
+    else this.#segments.replace(region.segment, withRemainder(region.segment, segments));
     this.#segments.makeRoom();
   }
 
@@ -208,7 +212,7 @@ export class KeyCounts {
   }
 
   #countByReading(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeySize {
-    using keys = this.#open(from, to);
+    using keys = this.#openKeys(from, to);
     for (let count = 0, bytes = 0; ; count += 1) {
       const row = keys.next();
       if (row === undefined) return { count, bytes, read: count, next: undefined };
@@ -218,7 +222,7 @@ export class KeyCounts {
   }
 
   #countSegments(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeySize {
-    let read = this.#cutAt(from) + (to === undefined ? 0 : this.#cutAt(to));
+    let read = this.#splitAt(from) + (to === undefined ? 0 : this.#splitAt(to));
     let count = 0;
     let bytes = 0;
     for (let position = from; ;) {
@@ -226,7 +230,7 @@ export class KeyCounts {
       if (segment === undefined) {
         const next = this.#segments.nextFrom(position);
         const end = next !== undefined && isBefore(next, to) ? next : to;
-        const segments = this.#read(position, end, Math.min(readMax - read, ADDED_KEYS_MAX));
+        const segments = this.#readSegments(position, end, Math.min(readMax - read, ADDED_KEYS_MAX));
         this.#segments.add(segments);
         for (const added of segments) read += added.count;
         continue;
@@ -241,34 +245,39 @@ export class KeyCounts {
     }
   }
 
-  /** Divides the segment at `border`, if that part is counted. @returns How many keys were read. */
-  #cutAt(border: Uint8Array): number {
-    const segment = this.#segments.at(border);
-    if (segment === undefined || compareBytes(segment.from, border) === 0) return 0;
-    const behind =
+  /**
+   * Splits the segment at `boundary`, if that part of the key space is counted.
+   *
+   * @returns How many keys were read.
+   */
+  #splitAt(boundary: Uint8Array): number {
+    const segment = this.#segments.at(boundary);
+    if (segment === undefined || compareBytes(segment.from, boundary) === 0) return 0;
+    const upperParts =
       segment.count === 0
-        ? [{ from: border, to: segment.to, count: 0, bytes: 0 }]
-        : this.#read(border, segment.to);
-    const before = { from: segment.from, to: border, ...restOf(segment, behind) };
-    this.#segments.replace(segment, [before, ...behind]);
-    return segment.count - before.count;
+        ? [{ from: boundary, to: segment.to, count: 0, bytes: 0 }]
+        : this.#readSegments(boundary, segment.to);
+    const lowerPart = { from: segment.from, to: boundary, ...subtractTotals(segment, upperParts) };
+    this.#segments.replace(segment, [lowerPart, ...upperParts]);
+    return segment.count - lowerPart.count;
   }
 
-  /** Reads keys and sets a border after every `segmentKeys`. Stops at the first border after `readMax` keys. */
-  #read(from: Uint8Array, to: Uint8Array | undefined, readMax = Number.POSITIVE_INFINITY): Segment[] {
-    using keys = this.#open(from, to);
+  /** Reads keys and divides them into segments of `segmentKeys` keys. Stops at the first boundary after `readMax` keys. */
+  #readSegments(from: Uint8Array, to: Uint8Array | undefined, readMax = Number.POSITIVE_INFINITY): Segment[] {
+    using keys = this.#openKeys(from, to);
     const segments: Segment[] = [];
     let start = from;
     let count = 0;
     let bytes = 0;
     let read = 0;
     for (let row = keys.next(); row !== undefined; row = keys.next()) {
-      if (count >= this.#segments.segmentKeys && row.key.length <= BORDER_BYTES_MAX) {
-        const border = Uint8Array.from(row.key);
-        segments.push({ from: start, to: border, count, bytes, readCount: count });
+      if (count >= this.#segments.segmentKeys && row.key.length <= BOUNDARY_BYTES_MAX) {
+        const boundary = Uint8Array.from(row.key);
+        segments.push({ from: start, to: boundary, count, bytes, readCount: count });
         if (read >= readMax) return segments;
-        start = border;
-        count = bytes = 0;
+        start = boundary;
+        count = 0;
+        bytes = 0;
       }
       count += 1;
       bytes += row.bytes ?? 0;
@@ -279,15 +288,15 @@ export class KeyCounts {
   }
 }
 
-/** The parts of `segment`: those that were read, and the rest. */
-function withRest(segment: Segment, read: readonly Segment[]): readonly Segment[] {
-  const { to } = read.at(-1)!;
-  return to === segment.to ? read : [...read, { from: to!, to: segment.to, ...restOf(segment, read) }];
+/** Returns the segments that replace `segment`: those that were read, and one for the unread remainder. */
+function withRemainder(segment: Segment, readSegments: readonly Segment[]): readonly Segment[] {
+  const { to } = readSegments.at(-1)!;
+  return to === segment.to ? readSegments : [...readSegments, { from: to!, to: segment.to, ...subtractTotals(segment, readSegments) }];
 }
 
-function restOf(whole: Amount, parts: readonly Amount[]): Amount {
+function subtractTotals(total: Amount, parts: readonly Amount[]): Amount {
   return {
-    count: parts.reduce((rest, { count }) => rest - count, whole.count),
-    bytes: parts.reduce((rest, { bytes }) => rest - bytes, whole.bytes),
+    count: parts.reduce((remainder, { count }) => remainder - count, total.count),
+    bytes: parts.reduce((remainder, { bytes }) => remainder - bytes, total.bytes),
   };
 }

@@ -25,10 +25,7 @@ const SLASH = 0x2f;
 const PAGE_PARTS_MAX = 200;
 /** A page ends early if its names are this long together. */
 const PAGE_BYTES_MAX = 128 * 1024;
-/**
- * The number of keys that are sampled, at equal distances in bytes. A part that is larger than this distance contains one of them, so no
- * large part is missed.
- */
+/** How many keys are sampled, at equal distances in bytes. A part that is larger than this distance contains a sample, so no large part is missed. */
 const SAMPLES = 32;
 const STEP_ROWS = 250;
 /** Opening an iterator takes about as long as reading this many rows. */
@@ -45,9 +42,13 @@ export function* prefixSizes(view: CountedView, prefix: Uint8Array, from: Uint8A
   const total = yield* measure(view, prefix);
   const parts: PartSize[] = [];
   let nameBytes = 0;
-  /** @returns The key behind the part. */
+  /**
+   * Measures the part that contains `key`, and adds it if it is large enough.
+   *
+   * @returns The key after the part.
+   */
   function* add(key: Uint8Array, bytesMin = 0): Steps<Uint8Array | undefined> {
-    const part = yield* partWith(view, key, prefix);
+    const part = yield* measurePartContaining(view, key, prefix);
     if (part.bytes >= bytesMin) {
       parts.push(part);
       nameBytes += part.name.length;
@@ -57,21 +58,21 @@ export function* prefixSizes(view: CountedView, prefix: Uint8Array, from: Uint8A
 
   let next = firstKey(view, compareBytes(from, prefix) > 0 ? from : prefix, end);
   while (next !== undefined && parts.length < PAGE_PARTS_MAX && nameBytes < PAGE_BYTES_MAX) {
-    const behind = yield* add(next);
-    next = behind && firstKey(view, behind, end);
+    const afterPart = yield* add(next);
+    next = afterPart && firstKey(view, afterPart, end);
   }
 
-  let unlisted = from.length === 0 ? next : undefined;
-  for (let at = 0.5; at < SAMPLES && unlisted !== undefined && nameBytes < 2 * PAGE_BYTES_MAX; at += 1) {
-    const key = view.keyAtByte(prefix, end, (total.bytes * at) / SAMPLES);
-    if (key !== undefined && compareBytes(key, unlisted) >= 0)
-      unlisted = yield* add(key, total.bytes / SAMPLES);
+  let firstUnlistedKey = from.length === 0 ? next : undefined;
+  for (let samplePosition = 0.5; samplePosition < SAMPLES && firstUnlistedKey !== undefined && nameBytes < 2 * PAGE_BYTES_MAX; samplePosition += 1) {
+    const key = view.keyAtByte(prefix, end, (total.bytes * samplePosition) / SAMPLES);
+    if (key !== undefined && compareBytes(key, firstUnlistedKey) >= 0)
+      firstUnlistedKey = yield* add(key, total.bytes / SAMPLES);
     yield STEP_ROWS;
   }
   return { total, parts, next };
 }
 
-function* partWith(view: CountedView, key: Uint8Array, prefix: Uint8Array): Steps<PartSize> {
+function* measurePartContaining(view: CountedView, key: Uint8Array, prefix: Uint8Array): Steps<PartSize> {
   // The slash at the beginning of "/registry/pods" divides nothing.
   const slash = key.indexOf(SLASH, Math.max(prefix.length, 1));
   if (slash !== -1) return yield* measure(view, key.subarray(0, slash + 1));

@@ -35,7 +35,7 @@ export interface CompactionStep {
 }
 
 export interface CompactionLimits {
-  /** Units of work: see {@link compactEvents}. */
+  /** The units of work that one step may do: see {@link compactEvents}. */
   readonly budget: number;
   /** Values up to this length are always in the row of their version. */
   readonly inlineBytesMax: number;
@@ -43,9 +43,9 @@ export interface CompactionLimits {
 
 /** Bytes of rows that count as one unit of work for reading and decoding. */
 const BYTES_PER_WORK = 4096;
-/** A smaller step would leave most of what was read ahead unused. */
+/** The budget from which a step lets its scan read far ahead. A smaller step would leave most of that data unused. */
 const READ_AHEAD_BUDGET = 1000;
-const SMALL_STEP: ScanOptions = { aheadBytesMax: 16 * 1024 };
+const SMALL_STEP_SCAN: ScanOptions = { aheadBytesMax: 16 * 1024 };
 
 /**
  * Deletes the rows that compaction at `compactRevision` makes unreachable: versions superseded at or before it, and event rows that
@@ -55,7 +55,7 @@ const SMALL_STEP: ScanOptions = { aheadBytesMax: 16 * 1024 };
  * Stops after about `budget` units of work. Each event read, each further row deleted and every 4 KiB read count as one unit, so a
  * step takes about the same time in every store. A row is always read completely.
  *
- * Each superseded version has an event that names it and its size. So only events are read, and the short rows of versions whose
+ * Each superseded version has an event that records its revision and size. So only events are read, and the short rows of versions whose
  * events don't tell where the value is. The size of the database doesn't matter. Reading starts where the last step ended. Before that there are only rows that stay
  * for their values, and RocksDB's tombstones, which a scan would have to skip one by one. Rows may be deleted twice, so a crash at any
  * point does no harm.
@@ -70,7 +70,7 @@ export function compactEvents(
   const { done } = progress;
   const idle = progress.target === done;
   const target = idle ? compactRevision : progress.target;
-  let skip = idle ? 0 : progress.finishedEvents;
+  let eventsToSkip = idle ? 0 : progress.finishedEvents;
   let work = 0;
   let freedBytes = 0;
   const versions = new SupersededVersions(view, inlineBytesMax);
@@ -83,26 +83,26 @@ export function compactEvents(
     "event",
     progress.row,
     end,
-    budget >= READ_AHEAD_BUDGET ? { expect: Infinity } : SMALL_STEP,
+    budget >= READ_AHEAD_BUDGET ? { expect: Infinity } : SMALL_STEP_SCAN,
   );
   try {
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       if (work >= budget) return stopAt(row.key, 0);
       const events = decodeEventRow(row.key, row.value);
-      for (let at = skip; at < events.length; at += 1) {
-        const event = events[at]!;
+      for (let index = eventsToSkip; index < events.length; index += 1) {
+        const event = events[index]!;
         if (event.main > target) break;
-        if (work >= budget) return stopAt(row.key, at);
+        if (work >= budget) return stopAt(row.key, index);
         work += 1;
         if (event.main <= done || event.supersededRevision === 0) continue;
-        const version = versions.take(events, at, supersededValueOf(row.value));
+        const version = versions.take(events, index, supersededValueOf(row.value));
         for (const [column, key] of version.rows) batch.del(column, key);
         freedBytes += version.bytes;
         // Rows that the event names without a lookup are covered by its own unit of work. If they counted extra, the compaction of small
         // values would fall behind their writes.
         if (version.readBytes > 0) work += version.rows.length - 1 + workToRead(version.readBytes);
       }
-      skip = 0;
+      eventsToSkip = 0;
       const last = events.at(-1);
       if ((last === undefined || last.main < target) && !holdsValue(row.value)) {
         if (work >= budget) return stopAt(row.key, events.length);

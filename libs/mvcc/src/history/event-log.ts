@@ -6,12 +6,11 @@ import type { Event, KeyValue, Revision, StoredVersion } from "../model/types";
 import type { ReadView } from "../model/view";
 
 /**
- * Every kept event from (`from`, `fromSub`) on, ordered by (main, sub).
+ * Yields every retained event from (`from`, `fromSub`) on, ordered by (main, sub).
  *
- * The caller must check `from` against the compact revision: below it, events may be missing without an error. Keys and values are
- * views into rows that stay valid. An iterator stays open until the generator has ended.
+ * The caller must check `from` against the compact revision: below it, events may be missing without an error. Keys and values are views into rows that stay valid. An iterator stays open until the generator has ended.
  *
- * @param last The last revision to read. Default: the caller reads many, so the scan reads far ahead.
+ * @param last The last revision to read. Without it, the caller is expected to read many, so the scan reads far ahead.
  */
 export function* readEvents(
   view: ReadView,
@@ -19,7 +18,7 @@ export function* readEvents(
   fromSub = 0,
   last?: Revision,
 ): Generator<Event, void, undefined> {
-  const isWanted = ({ main, sub }: Event): boolean =>
+  const isInBounds = ({ main, sub }: Event): boolean =>
     (main > from || (main === from && sub >= fromSub)) && main <= (last ?? main);
   const first = firstEventRow(view, from, fromSub);
   const rows =
@@ -28,7 +27,7 @@ export function* readEvents(
       : view.scan("event", first, eventRowKey((last + 1) as Revision, 0));
   try {
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
-      for (const event of decodeEventRow(row.key, row.value)) if (isWanted(event)) yield event;
+      for (const event of decodeEventRow(row.key, row.value)) if (isInBounds(event)) yield event;
     }
   } finally {
     rows[Symbol.dispose]();
@@ -41,15 +40,15 @@ export function* readEvents(
  */
 export function firstEventRow(view: ReadView, from: Revision, sub = 0): Uint8Array {
   const exact = eventRowKey(from, sub);
-  const before = view.scan("event", EMPTY_BYTES, successorOf(exact), {
+  const reverseScan = view.scan("event", EMPTY_BYTES, successorOf(exact), {
     reverse: true,
     keysOnly: true,
     expect: 1,
   });
   try {
-    return before.next()?.key ?? exact;
+    return reverseScan.next()?.key ?? exact;
   } finally {
-    before[Symbol.dispose]();
+    reverseScan[Symbol.dispose]();
   }
 }
 
@@ -78,24 +77,24 @@ export function previousKeyValues(
   supersededRows: readonly (Uint8Array | undefined)[] = [],
 ): (KeyValue | undefined)[] {
   const keys: Uint8Array[] = [];
-  for (const [at, event] of events.entries())
-    if (hasPrevious(event, compactRevision) && supersededRows[at] === undefined)
+  for (const [index, event] of events.entries())
+    if (hasPrevious(event, compactRevision) && supersededRows[index] === undefined)
       keys.push(historyKey(event.kv.key, event.supersededRevision));
   const rows = keys.length === 0 ? [] : view.getMany("history", keys);
-  let next = 0;
-  const versions = events.map((event, at): StoredVersion | undefined => {
+  let cursor = 0;
+  const versions = events.map((event, index): StoredVersion | undefined => {
     if (!hasPrevious(event, compactRevision)) return undefined;
-    const latest = supersededRows[at];
+    const latest = supersededRows[index];
     if (latest !== undefined) return versionInLatest(event.kv.key, latest);
-    const row = rows[next++];
+    const row = rows[cursor++];
     return row && versionInHistory(event.kv.key, event.supersededRevision, copyOf(row));
   });
   const previous = withValues(
     view,
     versions.filter((version) => version !== undefined),
   );
-  next = 0;
-  return versions.map((version) => version && previous[next++]);
+  cursor = 0;
+  return versions.map((version) => version && previous[cursor++]);
 }
 
 function hasPrevious({ kind, kv, main, supersededRevision }: Event, compactRevision: Revision): boolean {

@@ -11,9 +11,9 @@ import {
 import type { Event, Revision, ValuePlace } from "../model/types";
 import type { SimpleRevisions } from "./simple-revisions";
 
-const KEEP_BYTES_MAX = 4 << 20;
-/** Room before the first event for the head of its row. */
-const HEAD_ROOM = new Uint8Array(HEAD_BYTES_MAX);
+const RETAINED_BUFFER_BYTES_MAX = 4 << 20;
+/** Space that is reserved before the first event, for the header of its row. */
+const HEADER_PADDING = new Uint8Array(HEAD_BYTES_MAX);
 
 /** The size at which members begin a new event row. Readers always decode whole rows, so these must not become too large. */
 export const EVENT_ROW_BYTES = 64 * 1024;
@@ -38,7 +38,7 @@ export interface ValueChange {
   readonly holdsValue: boolean;
   /** The sub revision of an earlier event of the same main revision, if no version refers to its value any more. */
   readonly droppedSub: number | undefined;
-  /** Where the superseded value is, if a row that holds the new value should tell it. */
+  /** The location of the superseded value, if the row with the new value is to record it. */
   readonly supersededValue: ValuePlace | undefined;
 }
 
@@ -55,14 +55,14 @@ export class EventRecorder {
 
   constructor(
     options: EventRecorderOptions,
-    /** Hears of each event. */
+    /** Is notified of each event. */
     private readonly simpleRevisions?: SimpleRevisions,
   ) {
     this.#rowBytesMax = options.rowBytesMax;
     this.#reset();
   }
 
-  /** Bytes encoded so far. `encoded` takes this as a position. */
+  /** The number of bytes encoded so far. It can be passed to `encoded` as a position. */
   get length(): number {
     return this.#writer.length - HEAD_BYTES_MAX;
   }
@@ -70,7 +70,7 @@ export class EventRecorder {
   append(event: Event, value = NO_VALUE): void {
     const start = this.#writer.length;
     encodeEvent(this.#writer, event);
-    this.#appended(start, event, value);
+    this.#assignToRow(start, event, value);
     this.dropValue(event.main, value.droppedSub);
     this.simpleRevisions?.recorded(event, event.kind === "put" ? event.kv : undefined);
   }
@@ -79,18 +79,18 @@ export class EventRecorder {
   appendDelete(key: Uint8Array, event: Omit<Event, "kind" | "kv">): void {
     const start = this.#writer.length;
     encodeDelete(this.#writer, key, event);
-    this.#appended(start, event, NO_VALUE);
+    this.#assignToRow(start, event, NO_VALUE);
     this.simpleRevisions?.recorded(event, undefined);
   }
 
   /** Makes the row of `droppedSub` an ordinary one, because its version ended within `main` and was never visible. */
   dropValue(main: Revision, droppedSub: number | undefined): void {
     if (droppedSub === undefined) return;
-    const row = this.#rows.findLast((each) => each.main === main && each.sub === droppedSub);
+    const row = this.#rows.findLast((candidate) => candidate.main === main && candidate.sub === droppedSub);
     if (row !== undefined) row.holdsValue = false;
   }
 
-  #appended(
+  #assignToRow(
     start: number,
     { main, sub }: Pick<Event, "main" | "sub">,
     { holdsValue, supersededValue }: ValueChange,
@@ -98,8 +98,8 @@ export class EventRecorder {
     const row = this.#rows.at(-1);
     const isFull =
       row !== undefined && this.#writer.length - row.offset > this.#rowBytesMax && start > row.offset;
-    if (row === undefined || isFull || holdsValue || row.holdsValue || !this.#isNext(main, sub))
-      this.#rows.push({ offset: start, main, sub, holdsValue, supersededValue });
+    const startsNewRow = row === undefined || isFull || holdsValue || row.holdsValue || !this.#isNext(main, sub);
+    if (startsNewRow) this.#rows.push({ offset: start, main, sub, holdsValue, supersededValue });
     this.#main = main;
     this.#sub = sub;
   }
@@ -125,14 +125,14 @@ export class EventRecorder {
   flush(batch: { put(column: "event", key: Uint8Array, value: Uint8Array): void }): number {
     const rows = this.#rows;
     let bytes = 0;
-    for (let at = 0; at < rows.length; at += 1) {
-      const { offset, main, sub, holdsValue, supersededValue } = rows[at]!;
+    for (let index = 0; index < rows.length; index += 1) {
+      const { offset, main, sub, holdsValue, supersededValue } = rows[index]!;
       const key = eventRowKey(main, sub, this.#keys);
       const link = holdsValue ? supersededValue : undefined;
-      // The head overwrites the end of the row before, which the batch has already. This saves a copy of each value.
+      // The header overwrites the end of the previous row, which the batch has already copied. This saves a copy of each value.
       const value = this.#writer.view(
         offset - headBytesOf(link),
-        rows[at + 1]?.offset ?? this.#writer.length,
+        rows[index + 1]?.offset ?? this.#writer.length,
       );
       writeHead(value, holdsValue, link);
       batch.put("event", key, value);
@@ -144,7 +144,7 @@ export class EventRecorder {
 
   #reset(): void {
     this.#rows = [];
-    this.#writer.reset(KEEP_BYTES_MAX);
-    this.#writer.raw(HEAD_ROOM);
+    this.#writer.reset(RETAINED_BUFFER_BYTES_MAX);
+    this.#writer.raw(HEADER_PADDING);
   }
 }

@@ -26,11 +26,11 @@ export interface HashRun extends Disposable {
 
 /** This many bytes of a row count as one more row. */
 const BYTES_PER_WORK = 4096;
-/** Bytes that are hashed at once. */
+/** How many bytes are buffered before they are hashed. */
 const HASHED_BYTES_MIN = 16 * 1024;
-const KEEP_BYTES_MAX = 1 << 20;
+const RETAINED_BUFFER_BYTES_MAX = 1 << 20;
 
-/** The cost of a row, in the unit of {@link HashRun.step}. */
+/** The cost of a row, in the unit of {@link IncrementalHash.step}. */
 export function workOf(row: Row): number {
   return 1 + workToRead(row.value.length);
 }
@@ -63,12 +63,12 @@ export class KeyValueHash implements HashRun {
   #historyRow: VersionRow | undefined;
   /** The events of the current row. */
   #events: readonly Event[] = [];
-  #eventAt = 0;
+  #eventIndex = 0;
   readonly #writer = new ByteWriter();
   readonly #revisionKey = new Uint8Array(REVISION_KEY_BYTES);
 
-  /** @param lateValuesMax How many large values may wait to be read. */
-  constructor(view: ReadView, upTo: Revision, compactRevision: Revision, lateValuesMax?: number) {
+  /** @param deferredValuesMax How many large values may be pending before they are read. */
+  constructor(view: ReadView, upTo: Revision, compactRevision: Revision, deferredValuesMax?: number) {
     this.#upTo = upTo;
     this.#compactRevision = compactRevision;
     this.#revisionKey[8] = 0x5f; // "_"
@@ -81,18 +81,18 @@ export class KeyValueHash implements HashRun {
     this.#eventRows = view.scan("event", firstEventRow(view, (compactRevision + 1) as Revision), undefined, {
       expect: Infinity,
     });
-    this.#crc = new LateValuesCrc(view, lateValuesMax);
+    this.#crc = new LateValuesCrc(view, deferredValuesMax);
     this.#crc.add(utf8("key"));
     this.#latestRow = this.#latest.next();
     this.#historyRow = this.#history.next();
   }
 
   step(work: number): number | undefined {
-    let left = work;
-    while (left > 0) {
-      const done = this.#goOn();
-      if (done === 0) return this.#finish();
-      left -= done;
+    let workLeft = work;
+    while (workLeft > 0) {
+      const workDone = this.#advance();
+      if (workDone === 0) return this.#finish();
+      workLeft -= workDone;
     }
     return undefined;
   }
@@ -104,45 +104,53 @@ export class KeyValueHash implements HashRun {
     this.#crc[Symbol.dispose]();
   }
 
-  /** @returns The work that was done; 0 if there is none left. */
-  #goOn(): number {
-    if ((this.#latestRow || this.#historyRow) && !this.#crc.isFull) return this.#hashKept();
+  /**
+   * Hashes the next row, deferred value or event.
+   *
+   * @returns The work that was done; 0 if nothing is left.
+   */
+  #advance(): number {
+    if ((this.#latestRow || this.#historyRow) && !this.#crc.isFull) return this.#hashRetainedVersion();
     return this.#crc.isBehind ? 1 + workToRead(this.#crc.catchUp()) : this.#hashEvent();
   }
 
   /** Reads the next row of `latest` or `history`, by key. At most one version of each key was readable. */
-  #hashKept(): number {
+  #hashRetainedVersion(): number {
     const latest = this.#latestRow;
     const past = this.#historyRow;
     const pastKey = past && userKeyOfPrefix(prefixOfHistoryKey(past.key));
-    const at = Math.min(this.#compactRevision, this.#upTo);
+    const revision = Math.min(this.#compactRevision, this.#upTo);
     if (latest !== undefined && (pastKey === undefined || compareBytes(latest.key, pastKey) < 0)) {
       // If the value is separate, the version is hashed with its row of `history`.
-      const isKept = !isSeparate(latest.value) && modOfLatest(latest.value) <= at;
-      if (isKept) this.#add(versionInLatest(latest.key, latest.value), 0);
+      const isRetained = !isSeparate(latest.value) && modOfLatest(latest.value) <= revision;
+      if (isRetained) this.#add(versionInLatest(latest.key, latest.value), 0);
       this.#latestRow = this.#latest.next();
       return workOf(latest);
     }
     const { key, value, superseding } = past!;
     const mod = modOfHistoryKey(key);
-    const isKept = mod <= at && superseding > this.#compactRevision;
-    if (isKept) this.#add(versionInHistory(pastKey!, mod, value), 0);
+    const isRetained = mod <= revision && superseding > this.#compactRevision;
+    if (isRetained) this.#add(versionInHistory(pastKey!, mod, value), 0);
     this.#historyRow = this.#history.next();
     return workOf(past!);
   }
 
-  /** @returns 0 if there is none left. */
+  /**
+   * Hashes the next event, or decodes the next event row.
+   *
+   * @returns The work that was done; 0 if nothing is left.
+   */
   #hashEvent(): number {
-    const event = this.#events[this.#eventAt];
+    const event = this.#events[this.#eventIndex];
     if (event === undefined) {
       const row = this.#eventRows.next();
       if (row === undefined) return 0;
       this.#events = decodeEventRow(row.key, row.value);
-      this.#eventAt = 0;
+      this.#eventIndex = 0;
       return workOf(row);
     }
     if (event.main > this.#upTo) return 0;
-    this.#eventAt += 1;
+    this.#eventIndex += 1;
     if (event.main > this.#compactRevision) {
       if (event.kind === "put") this.#add(event.kv, event.sub);
       else this.#addTombstone(event);
@@ -155,18 +163,18 @@ export class KeyValueHash implements HashRun {
     this.#addRevision(modRevision, sub);
     writeBeforeValue(this.#writer, version);
     if (value instanceof UnreadValue) {
-      this.#hashWritten();
+      this.#flushBuffer();
       this.#crc.addLate(value);
     } else this.#writer.raw(value);
     writeAfterValue(this.#writer, version);
-    this.#hashIfMany();
+    this.#flushIfFull();
   }
 
   #addTombstone({ main, sub, kv }: Event): void {
     this.#addRevision(main, sub);
-    this.#writer.byte(TOMBSTONE_MARK);
+    this.#writer.byte(TOMBSTONE_SUFFIX);
     writeTombstone(this.#writer, kv.key);
-    this.#hashIfMany();
+    this.#flushIfFull();
   }
 
   #addRevision(main: Revision, sub: number): void {
@@ -175,21 +183,21 @@ export class KeyValueHash implements HashRun {
     this.#writer.raw(this.#revisionKey);
   }
 
-  #hashIfMany(): void {
-    if (this.#writer.length >= HASHED_BYTES_MIN) this.#hashWritten();
+  #flushIfFull(): void {
+    if (this.#writer.length >= HASHED_BYTES_MIN) this.#flushBuffer();
   }
 
-  #hashWritten(): void {
+  #flushBuffer(): void {
     this.#crc.add(this.#writer.view(0, this.#writer.length));
-    this.#writer.reset(KEEP_BYTES_MAX);
+    this.#writer.reset(RETAINED_BUFFER_BYTES_MAX);
   }
 
   #finish(): number {
-    this.#hashWritten();
+    this.#flushBuffer();
     return this.#crc.crc;
   }
 }
 
 /** The key of a change in etcd's bucket: main revision, "_", sub revision. A delete has one more byte. */
 const REVISION_KEY_BYTES = 17;
-const TOMBSTONE_MARK = 0x74; // "t"
+const TOMBSTONE_SUFFIX = 0x74; // "t"

@@ -1,9 +1,7 @@
-/*
- * HashKV covers versions in key order, but their large values are stored by revision. Looking each up in its turn is a random read, which
- * takes several times as long as the rest of the hash, and far longer on a cold disk.
+/**
+ * HashKV covers versions in key order, but their large values are stored by revision. Looking each one up when the hash reaches it is a random read, which takes several times as long as the rest of the hash, and far longer on a cold disk.
  *
- * The CRCs of two pieces give the CRC of both without their bytes. So the stream is cut after each large value, and a piece waits for its
- * value. Many values are then read in the order in which they are stored, and the pieces are joined in their own.
+ * The CRCs of two chunks can be combined without their bytes. So the stream is cut into chunks after each large value, and reading the value is deferred. Many values are then read in storage order, and the chunks are combined in stream order.
  */
 import { crc32c, EMPTY_BYTES, equalBytes, Heap, invariant, joinCrc32c } from "@quorate/base";
 import type { Revision } from "../model/types";
@@ -12,50 +10,50 @@ import type { ReadView, RowIterator } from "../model/view";
 import { eventRowKey, mainOfEventRowKey, subOfEventRowKey } from "../rows/event-row";
 
 /** A part of the stream that ends with a large value. */
-interface Piece {
+interface Chunk {
   readonly main: Revision;
   readonly sub: number;
   readonly valueBytes: number;
   readonly bytes: number;
-  /** It lacks the value until that is read. */
+  /** The chunk's CRC. It doesn't include the value until that is read. */
   crc: number;
   place: number;
 }
 
-/** They take about 6 MiB. */
-const PIECES_MAX = 65_536;
+/** How many chunks may be pending. They take about 6 MiB. */
+const CHUNKS_MAX = 65_536;
 
-/** The CRC-32C of a stream whose large values are in rows of `event`. Later writes don't show. Must be closed. */
+/** Computes the CRC-32C of a stream whose large values are in rows of `event`, and are read later. It doesn't see later writes. It must be disposed. */
 export class LateValuesCrc implements Disposable {
   readonly #events: RowIterator;
-  /** Of the stream before the pieces that aren't joined. */
-  #joinedCrc = 0;
-  #pieces: Piece[] = [];
-  #joinedPieces = 0;
-  readonly #unread = new Heap<Piece>((one, other) => (one.main - other.main || one.sub - other.sub) < 0);
-  /** The stream after the last piece. */
+  /** The CRC of the stream up to the first chunk that isn't combined yet. */
+  #combinedCrc = 0;
+  #chunks: Chunk[] = [];
+  #combinedChunks = 0;
+  readonly #unread = new Heap<Chunk>((a, b) => (a.main - b.main || a.sub - b.sub) < 0);
+  /** The CRC and the length of the stream after the last chunk. */
   #endCrc = 0;
   #endBytes = 0;
 
   constructor(
     view: ReadView,
-    private readonly piecesMax = PIECES_MAX,
+    private readonly piecesMax = CHUNKS_MAX,
   ) {
     this.#events = view.scan("event", EMPTY_BYTES, undefined, { seeksBack: true, expect: Infinity });
   }
 
-  /** Then `catchUp` must be called, until `isBehind` is false. */
+  /** True if no more values may be deferred. `catchUp` must then be called until `hasPendingChunks` is false. */
   get isFull(): boolean {
-    return this.#pieces.length >= this.piecesMax;
+    return this.#chunks.length >= this.piecesMax;
   }
 
   get isBehind(): boolean {
-    return this.#pieces.length > 0;
+    return this.#chunks.length > 0;
   }
 
   get crc(): number {
     invariant(!this.isBehind, "a hash has all its values");
-    return joinCrc32c(this.#joinedCrc, this.#endCrc, this.#endBytes);
+    return joinCrc32c(this.#combinedCrc, this.#endCrc, this.#endBytes);
   }
 
   add(bytes: Uint8Array): void {
@@ -68,21 +66,26 @@ export class LateValuesCrc implements Disposable {
     const main = mainOfEventRowKey(rowKey);
     const sub = subOfEventRowKey(rowKey);
     const bytes = this.#endBytes + length;
-    const piece = { main, sub, valueBytes: length, bytes, crc: this.#endCrc | 0, place: -1 };
-    this.#pieces.push(piece);
-    this.#unread.set(piece);
-    this.#endCrc = this.#endBytes = 0;
+    const chunk = { main, sub, valueBytes: length, bytes, crc: this.#endCrc | 0, place: -1 };
+    this.#chunks.push(chunk);
+    this.#unread.set(chunk);
+    this.#endCrc = 0;
+    this.#endBytes = 0;
   }
 
-  /** Reads one value, or joins one piece. @returns The bytes that it has read. */
+  /**
+   * Reads one deferred value, or combines one chunk once all values are read.
+   *
+   * @returns The number of bytes that were read.
+   */
   catchUp(): number {
     const [unread] = this.#unread.items;
     if (unread !== undefined) return this.#read(unread);
-    const { crc, bytes } = this.#pieces[this.#joinedPieces++]!;
-    this.#joinedCrc = joinCrc32c(this.#joinedCrc, crc, bytes);
-    if (this.#joinedPieces === this.#pieces.length) {
-      this.#pieces = [];
-      this.#joinedPieces = 0;
+    const { crc, bytes } = this.#chunks[this.#combinedChunks++]!;
+    this.#combinedCrc = joinCrc32c(this.#combinedCrc, crc, bytes);
+    if (this.#combinedChunks === this.#chunks.length) {
+      this.#chunks = [];
+      this.#combinedChunks = 0;
     }
     return 0;
   }
@@ -91,16 +94,16 @@ export class LateValuesCrc implements Disposable {
     this.#events[Symbol.dispose]();
   }
 
-  #read(piece: Piece): number {
-    this.#unread.delete(piece);
-    const key = eventRowKey(piece.main, piece.sub);
+  #read(chunk: Chunk): number {
+    this.#unread.delete(chunk);
+    const key = eventRowKey(chunk.main, chunk.sub);
     this.#events.seek(key);
     const row = this.#events.next();
     invariant(
-      row !== undefined && equalBytes(row.key, key) && row.value.length > piece.valueBytes,
+      row !== undefined && equalBytes(row.key, key) && row.value.length > chunk.valueBytes,
       "a large value is in its row",
     );
-    piece.crc = crc32c(row.value.subarray(row.value.length - piece.valueBytes), piece.crc) | 0;
+    chunk.crc = crc32c(row.value.subarray(row.value.length - chunk.valueBytes), chunk.crc) | 0;
     return row.value.length;
   }
 }

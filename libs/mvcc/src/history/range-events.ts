@@ -1,12 +1,9 @@
 /**
  * Reads the past events of a few keys without the values of all others.
  *
- * The column `event` is ordered by revision, so a watcher of one namespace would read the whole history of the store. But `latest` and
- * `history` are ordered by key, and their rows tell the same: each version is a put, and a version that no other one follows ends with a
- * delete. So the events of a range with few rows are made from its versions, and only their own values are read.
+ * The column `event` is ordered by revision, so a watcher of one namespace would read the whole history of the store. But `latest` and `history` are ordered by key, and have the same information: each version is a put, and a version that no other one follows ends with a delete. So the events of a range with few rows are reconstructed from its versions, and only their own values are read.
  *
- * That reads all rows of the range, however few events the caller takes. So the events are scanned first, and the versions are tried
- * only when the scan has met mostly other keys. An index of the events by key would need neither, but would add a write to every put.
+ * That reads all rows of the range, however few events the caller takes. So the events are scanned first, and the versions are tried only when the scan has met mostly other keys. An index of the events by key would need neither, but would add a write to every put.
  */
 import { binaryString, successorOf } from "@quorate/base";
 import { KeyIntervals, NO_END } from "../model/key-intervals";
@@ -39,103 +36,100 @@ export interface EventStore {
 export interface RangeEventsLimits {
   /** The versions are tried once the scan has met this many events of other keys, and several for each event of the ranges. */
   readonly skippedEventsMin: number;
-  /** The scan goes on if the ranges have more rows. */
+  /** The most rows that are read for the versions. If the ranges have more, the event scan continues. */
   readonly rowsMax: number;
 }
 
-/** Reading so many rows takes about 10 ms. */
+/** The default limits. Reading 4096 rows takes about 10 ms. */
 const LIMITS: RangeEventsLimits = { skippedEventsMin: 64, rowsMax: 4096 };
-const SKIPPED_PER_WANTED = 4;
+const SKIPPED_PER_MATCH = 4;
 /** Opening the two scans of a range takes as long as reading this many rows. */
 const ROWS_PER_RANGE = 32;
-/** The same for the scan of one revision, which may decode a large row for a few events. */
+/** The cost, in rows, of scanning the events of one revision, which may decode a large row for a few events. */
 const ROWS_PER_REVISION = 200;
-/**
- * Older versions are skipped by a seek only once for so many of them. A seek drops up to as many rows that the engine has read ahead, and
- * these aren't counted.
- */
+/** How many older versions are read before a seek skips the others. Seeks are rare, because each drops up to as many rows that the engine has read ahead, and those rows aren't counted. */
 const OLDER_ROWS_BEFORE_SEEK = 512;
-/** A row counts once more for each time that it has this size. */
+/** The bytes that count as one more row against the limit. */
 const ROW_BYTES = 1024;
 /** Values are read ahead up to these limits. One lookup of many rows costs less than one for each. */
 const READ_AHEAD = { events: 128, bytes: 64 * 1024 };
 
-/** An event that was read. Those of other keys come too, because the caller must limit the work for them. */
+/** An event that was read. Events of other keys are yielded too, because the caller must count the work for them. */
 export interface ReadEvent {
   readonly event: Event;
   readonly isWanted: boolean;
 }
 
 /**
- * Like {@link readEvents}, but may leave out the events outside `ranges`. An event that is the only wanted one of its revision may have
- * 0 in place of its sub revision.
+ * Like {@link readEvents}, but may leave out the events outside `ranges`. An event that is the only matching one of its revision may have 0 in place of its sub revision.
  *
- * @param ranges They must not overlap. `undefined`: all keys.
- * @param worked Hears of the work that yields no event, counted in rows.
+ * @param ranges The ranges must not overlap. `undefined` means all keys.
+ * @param onWork Is called with the work that yields no event, counted in rows.
  */
 export function* readRangeEvents(
-  { view, compactRevision, simpleRevisions }: EventStore,
+  { view, compactRevision, simpleRevisions: repeatedChanges }: EventStore,
   from: Pick<Event, "main" | "sub">,
   ranges: readonly KeyRange[] | undefined,
-  worked: (rows: number) => void,
+  onWork: (rows: number) => void,
   { skippedEventsMin, rowsMax }: RangeEventsLimits = LIMITS,
 ): Generator<ReadEvent, void, undefined> {
-  const keys = ranges && intervalsOf(ranges);
-  const marked = (event: Event): ReadEvent => ({
+  const keys = ranges && toIntervals(ranges);
+  const classify = (event: Event): ReadEvent => ({
     event,
     isWanted: keys?.has(binaryString(event.kv.key)) ?? true,
   });
-  let mayTry = ranges !== undefined;
+  let mayTryVersions = ranges !== undefined;
   let skipped = 0;
-  let found: { readonly changes: readonly Change[]; readonly at: Event } | undefined;
-  for (const event of simpleRevisions.examine(readEvents(view, from.main, from.sub), from.main, from.sub)) {
+  let reconstructed: { readonly changes: readonly Change[]; readonly at: Event } | undefined;
+  for (const event of repeatedChanges.examine(readEvents(view, from.main, from.sub), from.main, from.sub)) {
     // The versions that ended at the compact revision may be deleted already.
-    const areVersionsComplete = event.main > compactRevision && event.main >= simpleRevisions.from;
-    if (mayTry && skipped >= skippedEventsMin && areVersionsComplete) {
-      mayTry = false;
+    const areVersionsComplete = event.main > compactRevision && event.main >= repeatedChanges.from;
+    if (mayTryVersions && skipped >= skippedEventsMin && areVersionsComplete) {
+      mayTryVersions = false;
       const search = new RangeChanges(view, event.main, rowsMax);
       const changes = search.of(ranges!);
-      worked(search.readRows);
-      found = changes && { changes, at: event };
-      if (found !== undefined) break;
+      onWork(search.readRows);
+      reconstructed = changes && { changes, at: event };
+      if (reconstructed !== undefined) break;
     }
-    const read = marked(event);
-    skipped += read.isWanted ? -SKIPPED_PER_WANTED : 1;
-    yield read;
+    const scanned = classify(event);
+    skipped += scanned.isWanted ? -SKIPPED_PER_MATCH : 1;
+    yield scanned;
   }
-  if (found === undefined) return;
+  if (reconstructed === undefined) return;
 
-  let known: Change[] = [];
-  let knownBytes = 0;
-  for (const [main, changes] of Map.groupBy(found.changes, (change) => change.main)) {
-    const fromSub = main === found.at.main ? found.at.sub : 0;
-    // Only the row of a large value tells its sub revision.
+  let pending: Change[] = [];
+  let pendingBytes = 0;
+  for (const [main, changes] of Map.groupBy(reconstructed.changes, (change) => change.main)) {
+    const fromSub = main === reconstructed.at.main ? reconstructed.at.sub : 0;
+    // Sub revisions are stored only in the rows that refer to a large value. Without them, the order of several changes is unknown.
     const isOrdered =
       changes.every(({ sub }) => sub !== undefined) || (changes.length === 1 && fromSub === 0);
     for (const change of isOrdered ? changes.sort((a, b) => a.sub! - b.sub!) : []) {
       if ((change.sub ?? 0) < fromSub) continue;
-      knownBytes += change.version?.value.length ?? 0;
-      if (known.push(change) < READ_AHEAD.events && knownBytes < READ_AHEAD.bytes) continue;
-      yield* eventsOf(view, known);
-      known = [];
-      knownBytes = 0;
+      pendingBytes += change.version?.value.length ?? 0;
+      pending.push(change);
+      if (pending.length < READ_AHEAD.events && pendingBytes < READ_AHEAD.bytes) continue;
+      yield* toEvents(view, pending);
+      pending = [];
+      pendingBytes = 0;
     }
     if (isOrdered) continue;
-    yield* eventsOf(view, known);
-    known = [];
-    knownBytes = 0;
-    worked(ROWS_PER_REVISION);
-    for (const event of readEvents(view, main, fromSub, main)) yield marked(event);
+    yield* toEvents(view, pending);
+    pending = [];
+    pendingBytes = 0;
+    onWork(ROWS_PER_REVISION);
+    for (const event of readEvents(view, main, fromSub, main)) yield classify(event);
   }
-  yield* eventsOf(view, known);
+  yield* toEvents(view, pending);
 }
 
-/** An event, as the versions of its key tell it. */
+/** An event, as reconstructed from the versions of its key. */
 interface Change {
   readonly main: Revision;
   readonly sub: number | undefined;
   readonly key: Uint8Array;
-  /** `undefined`: it is a delete. */
+  /** The version that was put, or `undefined` for a delete. */
   readonly version: StoredVersion | undefined;
   superseded: StoredVersion | undefined;
 }
@@ -159,12 +153,16 @@ class RangeChanges {
     return this.rowsMax - Math.max(0, this.#rowsLeft);
   }
 
-  /** @returns The changes by revision; `undefined` if the ranges have too many rows, or rows of state format 2. */
+  /**
+   * Collects the changes in the ranges, ordered by revision.
+   *
+   * @returns `undefined` if the ranges have too many rows, or rows of state format 2.
+   */
   of(ranges: readonly KeyRange[]): readonly Change[] | undefined {
     if (ranges.length * ROWS_PER_RANGE > this.#rowsLeft) return undefined;
     this.#rowsLeft -= ranges.length * ROWS_PER_RANGE;
     for (const range of ranges) {
-      const to = endOf(range);
+      const to = exclusiveEnd(range);
       if (!isSingleKey(range) && this.#hasTooManyKeys(range.key, to)) return undefined;
       if (!this.#readLatest(range.key, to) || !this.#readHistory(range.key, to)) return undefined;
     }
@@ -179,7 +177,7 @@ class RangeChanges {
   #readLatest(from: Uint8Array, to: Uint8Array | undefined): boolean {
     using rows = this.view.scan("latest", from, to);
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
-      if (!this.#hasRoomFor(row)) return false;
+      if (!this.#chargeRow(row)) return false;
       if (modOfLatest(row.value) < this.from) continue;
       const sub = isReferring(row.value) ? referenceOf(row.value).sub : undefined;
       this.#addPut(versionInLatest(row.key, row.value), sub);
@@ -192,12 +190,12 @@ class RangeChanges {
     let olderRows = 0;
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       const superseding = supersedingOf(row.value);
-      if (superseding === 0 || !this.#hasRoomFor(row)) return false;
+      if (superseding === 0 || !this.#chargeRow(row)) return false;
       const prefix = prefixOfHistoryKey(row.key);
       if (superseding >= this.from) {
         const mod = modOfHistoryKey(row.key);
         const version = versionInHistory(userKeyOfPrefix(prefix), mod, row.value);
-        this.#addEnd(version, superseding);
+        this.#addSuperseded(version, superseding);
         const sub = isReferringHistory(row.value) ? referenceOf(row.value).sub : undefined;
         if (mod >= this.from) this.#addPut(version, sub);
       } else olderRows += 1;
@@ -208,7 +206,8 @@ class RangeChanges {
     return true;
   }
 
-  #hasRoomFor({ key, value }: Row): boolean {
+  /** Counts a row against the limit, and returns false if the limit is exceeded. */
+  #chargeRow({ key, value }: Row): boolean {
     this.#rowsLeft -= 1 + Math.floor((key.length + value.length) / ROW_BYTES);
     return this.#rowsLeft >= 0;
   }
@@ -219,7 +218,7 @@ class RangeChanges {
     this.#oldestPuts.set(binaryString(version.key), put);
   }
 
-  #addEnd(superseded: StoredVersion, main: Revision): void {
+  #addSuperseded(superseded: StoredVersion, main: Revision): void {
     const { key } = superseded;
     const put = this.#oldestPuts.get(binaryString(key));
     if (put?.main === main) put.superseded = superseded;
@@ -227,7 +226,7 @@ class RangeChanges {
   }
 }
 
-function* eventsOf(view: ReadView, changes: readonly Change[]): Generator<ReadEvent, void, undefined> {
+function* toEvents(view: ReadView, changes: readonly Change[]): Generator<ReadEvent, void, undefined> {
   const puts = withValues(
     view,
     changes.flatMap(({ version }) => version ?? []),
@@ -246,14 +245,14 @@ function* eventsOf(view: ReadView, changes: readonly Change[]): Generator<ReadEv
 }
 
 /** The excluded end of a range; `undefined` if there is none. */
-function endOf(range: KeyRange): Uint8Array | undefined {
+function exclusiveEnd(range: KeyRange): Uint8Array | undefined {
   return isSingleKey(range) ? successorOf(range.key) : upperEndOf(range);
 }
 
-function intervalsOf(ranges: readonly KeyRange[]): KeyIntervals {
+function toIntervals(ranges: readonly KeyRange[]): KeyIntervals {
   const keys = new KeyIntervals();
   for (const range of ranges) {
-    const end = endOf(range);
+    const end = exclusiveEnd(range);
     keys.add(binaryString(range.key), end === undefined ? NO_END : binaryString(end));
   }
   return keys;

@@ -8,14 +8,16 @@ import { isSeparate, supersedingOfEnd, isEndRowKey } from "../migrations/separat
 /*
  * Finds the readable data of a store, one row at a time. The versions that were readable at the compact revision are in `latest` and
  * `history`, and all later changes are in `event`. Other rows wait for their physical compaction, except event rows with the large
- * values of these versions: see `valueBefore`.
+ * values of these versions: see `retainedLargeValue`.
  *
  * Keys and values are views into the rows.
  */
 
 /**
- * @param compactRevision -1: the store was never compacted, so `event` holds everything.
- * @returns `undefined` also if the value is separate. Then the version is in `history`.
+ * Returns the version in a row of `latest` if it was readable at the compact revision.
+ *
+ * @param compactRevision -1 if the store was never compacted, so that `event` has everything.
+ * @returns `undefined` also if the value is separate. The version is then in `history`.
  */
 export function keptInLatest(
   key: Uint8Array,
@@ -25,34 +27,38 @@ export function keptInLatest(
   return !isSeparate(row) && modOfLatest(row) <= compactRevision ? versionInLatest(key, row) : undefined;
 }
 
-/** Like {@link keptInLatest}, for `history`. Rows must come in order, because an end row belongs to the version before it. */
+/** Selects the versions in `history` that were readable at the compact revision. Rows must come in order, because an end row belongs to the version before it. */
 export class KeptInHistory {
   /** A version whose end row may be the next row. */
-  #open: StoredVersion | undefined;
+  #pending: StoredVersion | undefined;
 
-  /** @returns The readable versions that are known now: of this row, the one before it, or both. */
+  /**
+   * Adds the next row.
+   *
+   * @returns The versions that are now known to be readable: that of this row, that of the previous row, or both.
+   */
   add(rowKey: Uint8Array, row: Uint8Array, compactRevision: Revision): readonly StoredVersion[] {
     if (isEndRowKey(rowKey)) {
-      const kept = supersedingOfEnd(row) > compactRevision ? this.end() : [];
-      this.#open = undefined;
-      return kept;
+      const retained = supersedingOfEnd(row) > compactRevision ? this.end() : [];
+      this.#pending = undefined;
+      return retained;
     }
-    const before = this.end();
+    const previous = this.end();
     const mod = modOfHistoryKey(rowKey);
-    if (mod > compactRevision) return before;
+    if (mod > compactRevision) return previous;
     const superseding = supersedingOf(row);
-    if (superseding !== 0 && superseding <= compactRevision) return before;
+    if (superseding !== 0 && superseding <= compactRevision) return previous;
     const kv = versionInHistory(userKeyOfPrefix(prefixOfHistoryKey(rowKey)), mod, row);
-    if (superseding !== 0) return [...before, kv];
-    this.#open = kv;
-    return before;
+    if (superseding !== 0) return [...previous, kv];
+    this.#pending = kv;
+    return previous;
   }
 
   /** Must be called after the last row. */
   end(): readonly StoredVersion[] {
-    const open = this.#open;
-    this.#open = undefined;
-    return open === undefined ? [] : [open];
+    const pending = this.#pending;
+    this.#pending = undefined;
+    return pending === undefined ? [] : [pending];
   }
 }
 

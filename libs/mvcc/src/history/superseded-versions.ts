@@ -12,7 +12,7 @@ import type { Event, ValuePlace } from "../model/types";
 import type { MvccColumn, ReadView } from "../model/view";
 import { endRowKey, END_ROW_BYTES } from "../migrations/separate-values";
 
-/** Rows that one call looks up, and their bytes as the events tell them. A row may hold its value. */
+/** The limits of one lookup: its rows, and their bytes according to the events. A row may contain its value. */
 const LOOKUPS_MAX = 256;
 const LOOKUP_BYTES_MAX = 1 << 20;
 
@@ -33,7 +33,7 @@ const NO_ROWS: SupersededRows = { rows: [], bytes: 0, readBytes: 0 };
  */
 export class SupersededVersions {
   /** Versions that have been looked up, by key in `history`. */
-  readonly #found = new Map<string, SupersededRows>();
+  readonly #lookedUp = new Map<string, SupersededRows>();
   /** Versions that were returned. */
   readonly #taken = new Set<string>();
 
@@ -44,26 +44,26 @@ export class SupersededVersions {
   ) {}
 
   /**
-   * Returns the rows of the version that `events[at]` superseded. They are returned once, and never again.
+   * Returns the rows of the version that `events[index]` superseded. Each version's rows are returned only once.
    *
-   * @param events Later ones are looked up in advance.
-   * @param value Where the superseded value is, if the row of the event tells it.
+   * @param events The events of one row. The versions of later events are looked up in advance.
+   * @param value The location of the superseded value, if the event's row records it.
    */
-  take(events: readonly Event[], at: number, value: ValuePlace | undefined): SupersededRows {
-    const event = events[at]!;
-    const key = keyOf(event);
+  take(events: readonly Event[], index: number, value: ValuePlace | undefined): SupersededRows {
+    const event = events[index]!;
+    const key = supersededHistoryKey(event);
     const name = binaryString(key);
     // A key that changes twice in one revision supersedes the same version twice.
     if (this.#taken.has(name)) return NO_ROWS;
     this.#taken.add(name);
-    if (value !== undefined || !this.#needsLookup(event)) return toldRows(event, key, value);
-    if (!this.#found.has(name)) this.#lookUp(events, at);
-    const found = this.#found.get(name)!;
-    this.#found.delete(name);
-    return found;
+    if (value !== undefined || !this.#needsLookup(event)) return rowsFromEvent(event, key, value);
+    if (!this.#lookedUp.has(name)) this.#lookUp(events, index);
+    const rows = this.#lookedUp.get(name)!;
+    this.#lookedUp.delete(name);
+    return rows;
   }
 
-  /** The second change of a key within a revision doesn't tell the size. */
+  /** True if the value may be large, or the event lacks the size, as the second change of a key within a revision does. */
   #needsLookup({ kv, supersededRevision, historyBytes }: Event): boolean {
     if (supersededRevision === 0) return false;
     return historyBytes === 0 || historyBytes > historyBytesOf(kv.key, this.inlineBytesMax);
@@ -73,26 +73,26 @@ export class SupersededVersions {
     const keys: Uint8Array[] = [];
     let bytes = 0;
     for (
-      let at = from;
-      at < events.length && keys.length < LOOKUPS_MAX && bytes < LOOKUP_BYTES_MAX;
-      at += 1
+      let index = from;
+      index < events.length && keys.length < LOOKUPS_MAX && bytes < LOOKUP_BYTES_MAX;
+      index += 1
     ) {
-      const event = events[at]!;
+      const event = events[index]!;
       if (!this.#needsLookup(event)) continue;
-      keys.push(keyOf(event));
+      keys.push(supersededHistoryKey(event));
       bytes += event.historyBytes;
     }
     const rows = this.view.getMany("history", keys);
-    for (const [at, key] of keys.entries()) this.#found.set(binaryString(key), rowsOf(key, rows[at]));
+    for (const [index, key] of keys.entries()) this.#lookedUp.set(binaryString(key), rowsFromHistory(key, rows[index]));
   }
 }
 
-function keyOf({ kv, supersededRevision }: Event): Uint8Array {
+function supersededHistoryKey({ kv, supersededRevision }: Event): Uint8Array {
   return historyKey(kv.key, supersededRevision);
 }
 
-/** The rows of a superseded version, as its event tells them. */
-function toldRows(
+/** Derives the rows of a superseded version from its event, without a lookup. */
+function rowsFromEvent(
   { kv, supersededRevision, historyBytes }: Event,
   key: Uint8Array,
   value: ValuePlace | undefined,
@@ -104,8 +104,12 @@ function toldRows(
   return { rows, bytes: historyBytesOf(kv.key, REFERENCE_BYTES) + rowBytes, readBytes: 0 };
 }
 
-/** @param row `undefined` if an earlier step has deleted the version. */
-function rowsOf(key: Uint8Array, row: Uint8Array | undefined): SupersededRows {
+/**
+ * Derives the rows of a superseded version from its row of `history`.
+ *
+ * @param row `undefined` if an earlier step has deleted the version.
+ */
+function rowsFromHistory(key: Uint8Array, row: Uint8Array | undefined): SupersededRows {
   if (row === undefined) return NO_ROWS;
   const readBytes = row.length;
   const bytes = key.length + row.length;

@@ -6,15 +6,15 @@
  *    end row    added to `history` when the version is superseded. Its key is that of the version with a zero byte at the end, and its
  *               value is the superseding revision (8 bytes)
  *
- * Such rows arrive in data directories, in backups and in the snapshots of other members. A conversion at each of these entrances would take
+ * Such rows arrive in data directories, in backups and in the snapshots of other members. A conversion on each of these paths would take
  * as much code as reading them. So they stay until their keys change and are compacted. No new value is stored like this.
  */
 import { type Allocator, OWN_MEMORY, readUint64, writeUint64 } from "@quorate/base";
 import type { Revision } from "../model/types";
 
 const HEADER_BYTES = 32;
-const VERSION_FIELD = 16;
-const SEPARATE = 0x80;
+const VERSION_OFFSET = 16;
+const SEPARATE_VALUE_FLAG = 0x80;
 const NUMBER_BYTES = 8;
 
 /** Size of an end row without its key. */
@@ -22,18 +22,18 @@ export const END_ROW_BYTES = NUMBER_BYTES;
 
 /** True if the value of this row of `latest` is in `history`. */
 export function isSeparate(latest: Uint8Array): boolean {
-  return latest[VERSION_FIELD] === SEPARATE;
+  return latest[VERSION_OFFSET] === SEPARATE_VALUE_FLAG;
 }
 
 export function separateValueBytes(latest: Uint8Array): number {
   return readUint64(latest, HEADER_BYTES);
 }
 
-/** Returns the row of `latest` that stands for `inline` if the value is in `history`. */
+/** Converts a row of `latest` with an inline value to the form whose value is in `history`. */
 export function separateLatestOf(inline: Uint8Array): Uint8Array {
   const row = new Uint8Array(HEADER_BYTES + NUMBER_BYTES);
   row.set(inline.subarray(0, HEADER_BYTES));
-  row[VERSION_FIELD] = SEPARATE;
+  row[VERSION_OFFSET] = SEPARATE_VALUE_FLAG;
   writeUint64(row, HEADER_BYTES, inline.length - HEADER_BYTES);
   return row;
 }
@@ -46,7 +46,7 @@ export function endRowKey(rowKey: Uint8Array, memory = OWN_MEMORY): Uint8Array {
   return key;
 }
 
-/** The key of a version ends with 00 01 and a revision, so its tenth byte from the end is 00. That of an end row is one byte longer. */
+/** True if this key of `history` is that of an end row. A version's key ends with 00 01 and a revision, so its tenth byte from the end is 00. An end row's key is one byte longer, so it has 01 there. */
 export function isEndRowKey(rowKey: Uint8Array): boolean {
   return rowKey[rowKey.length - NUMBER_BYTES - 2] === 0x01;
 }

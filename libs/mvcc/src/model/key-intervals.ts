@@ -1,9 +1,9 @@
-/** The end of an interval that has none. It comes after every binary string. */
+/** The end of an unbounded interval. It sorts after every binary string. */
 export const NO_END = "\u0100";
 
 interface Interval {
   readonly start: string;
-  /** Excluded. */
+  /** The exclusive end. */
   readonly end: string;
 }
 
@@ -42,7 +42,10 @@ export class KeyIntervals {
 
   #normalize(): void {
     if (this.#disjoint) return;
-    const sorted = this.#intervals.sort((a, b) => (a.start < b.start ? -1 : a.start > b.start ? 1 : 0));
+    const sorted = this.#intervals.sort((a, b) => {
+      if (a.start < b.start) return -1;
+      return a.start > b.start ? 1 : 0;
+    });
     const merged: Interval[] = [];
     for (const interval of sorted) {
       const last = merged.at(-1);

@@ -19,7 +19,11 @@ export function isEmptyRange(range: KeyRange): boolean {
   return end !== undefined && compareBytes(end, range.key) <= 0;
 }
 
-/** @param end `undefined`: there is no upper end. */
+/**
+ * True if `key` is below the exclusive bound `end`. `undefined` means no upper bound.
+ *
+ * @param end `undefined`: there is no upper end.
+ */
 export function isBefore(key: Uint8Array, end: Uint8Array | undefined): boolean {
   return end === undefined || compareBytes(key, end) < 0;
 }

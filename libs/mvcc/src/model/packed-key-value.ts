@@ -1,9 +1,6 @@
 import type { KeyValue, LeaseId, Revision } from "./types";
 
-/**
- * A key-value whose key and value lie in a larger buffer. A view of either takes longer to make than the rest of a listed key's way into
- * its response. So `key` and `value` are made only when they are read, and an encoder copies straight from `memory`.
- */
+/** A key-value whose key and value lie in a larger buffer. Creating a view of either costs more than all other work for a key in a range response. So `key` and `value` are created only when they are read, and an encoder copies straight from `memory`. */
 export class PackedKeyValue implements KeyValue {
   constructor(
     readonly memory: Buffer,
@@ -37,7 +34,7 @@ export function keyLengthOf(version: Sized): number {
   return version instanceof PackedKeyValue ? version.keyLength : version.key.length;
 }
 
-/** Also of a large value that is not read. */
+/** Returns the length of the value, also of a large value that has not been read. */
 export function valueLengthOf(version: Sized): number {
   return version instanceof PackedKeyValue ? version.valueLength : version.value.length;
 }

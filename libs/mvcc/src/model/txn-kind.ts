@@ -5,10 +5,7 @@ export function isReadOnlyTxn(txn: TxnRequest): boolean {
   return txn.success.every(isRange) && txn.failure.every(isRange);
 }
 
-/**
- * True if a member may answer the read-only transaction from its own state, without asking a quorum: all its ranges allow it. As in
- * etcd, this includes a transaction without operations, so its compares may see old data.
- */
+/** True if a member may serve the read-only transaction from its own state, without a quorum: all its ranges are serializable. As in etcd, this includes a transaction without operations, so its compares may see stale data. */
 export function isSerializableTxn(txn: TxnRequest): boolean {
   return txn.success.every(isSerializableRange) && txn.failure.every(isSerializableRange);
 }

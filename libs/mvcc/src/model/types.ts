@@ -117,9 +117,9 @@ export interface StoredVersion extends Omit<KeyValue, "value"> {
 export interface UnreadRange {
   /** Its revision is above 0. */
   readonly request: RangeRequest;
-  /** The keys that earlier operations of the same transaction have put or deleted. The range shows them as of the next revision. */
+  /** The keys that earlier operations of the same transaction have put or deleted. These keys are read at the next revision. */
   readonly changed: readonly KeyRange[];
-  /** Set if the transaction changes a key twice: those of the changed keys that exist at this operation. No revision shows them. */
+  /** The versions of the changed keys that exist at this operation. It is set only if the transaction changes a key twice, because then no revision has these versions. */
   readonly interim?: readonly StoredVersion[];
 }
 

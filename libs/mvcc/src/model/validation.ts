@@ -58,7 +58,7 @@ export function validateDeleteRange(request: DeleteRangeRequest): RequestError |
 export function validateTxn(txn: TxnRequest, limits: TxnLimits): RequestError | undefined {
   const error = validateOperations(txn, limits.txnOpsMax);
   if (error !== undefined) return error;
-  const duplicates = changesOf(txn.success) === undefined || changesOf(txn.failure) === undefined;
+  const duplicates = collectChanges(txn.success) === undefined || collectChanges(txn.failure) === undefined;
   return duplicates ? { code: "duplicate-key" } : undefined;
 }
 
@@ -103,7 +103,7 @@ interface Changes {
  * The order of the checks is etcd's, with its one gap: the deletes of a nested transaction are checked against later nested
  * transactions and the list's own puts, but not against the puts of earlier nested transactions.
  */
-function changesOf(ops: readonly RequestOp[]): Changes | undefined {
+function collectChanges(ops: readonly RequestOp[]): Changes | undefined {
   const puts = new Set<string>();
   const deletes = new KeyIntervals();
   for (const op of ops) if (op.kind === "delete-range") addDelete(deletes, op.request);
@@ -118,8 +118,8 @@ function changesOf(ops: readonly RequestOp[]): Changes | undefined {
  * one runs.
  */
 function addNested(puts: Set<string>, deletes: KeyIntervals, txn: TxnRequest): boolean {
-  const success = changesOf(txn.success);
-  const failure = success === undefined ? undefined : changesOf(txn.failure);
+  const success = collectChanges(txn.success);
+  const failure = success === undefined ? undefined : collectChanges(txn.failure);
   if (success === undefined || failure === undefined) return false;
   for (const key of success.puts) if (!addPut(puts, deletes, key)) return false;
   for (const key of failure.puts) if (!success.puts.has(key) && !addPut(puts, deletes, key)) return false;

@@ -4,11 +4,7 @@ import type { UnreadValue } from "./unread-value";
 /** The columns of MVCC. The README of this library describes them. */
 export type MvccColumn = "latest" | "history" | "event";
 
-/**
- * The store as MVCC reads it: ordered maps from bytes to bytes. The caller decides whether it is a snapshot. Returned bytes may be
- * views into the engine's memory, which are valid until the next call. Those that are said to stay valid do so except within
- * `CachedView.lend`.
- */
+/** The store as MVCC reads it: ordered maps from bytes to bytes. The caller decides whether it is a snapshot. Returned bytes may be views into the engine's memory, which are valid until the next call. Where a method says that its bytes stay valid, that doesn't hold within `CachedView.readZeroCopy`. */
 export interface ReadView<Column extends string = MvccColumn> {
   /** True if what `getMany` returns for `event` and `history` stays valid, so that large values need no copy. */
   readonly hasLastingValues?: boolean | undefined;
@@ -17,30 +13,38 @@ export interface ReadView<Column extends string = MvccColumn> {
   getMany(column: Column, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[];
   /** Rows from `from` (included) to `to` (excluded; `undefined`: no upper end), ascending, or descending with `reverse`. */
   scan(column: Column, from: Uint8Array, to: Uint8Array | undefined, options?: ScanOptions): RowIterator;
-  /** Reads many rows faster than a scan. @returns `undefined` if it can't read these; then the caller must scan. */
+  /**
+   * Reads many rows, with their keys as binary strings, faster than a scan.
+   *
+   * @returns `undefined` if the view can't read these rows. The caller must then scan.
+   */
   readNamed?(column: Column, scan: NamedScan): NamedRows | undefined;
   /** Counts the keys of a range faster than a scan. @returns `undefined` if the view can't; then the caller must scan. */
   countKeys?(from: Uint8Array, to: Uint8Array | undefined, options: CountOptions): KeyCount | undefined;
-  /** Hears of a page of a list, so that the next page needn't count the rest again. */
+  /** Is called after each page of a paginated list, so that the next page needn't count the remaining keys again. */
   listed?(keys: ListedKeys): void;
   readonly values?: CachedValues | undefined;
 }
 
-/** A version whose large value is not read. */
+/** A version that has only a reference to its large value. */
 export type ReferringVersion = StoredVersion & { readonly value: UnreadValue };
 
-/** Large values that need no lookup in `event`. */
+/** A cache of large values, which saves their lookups in `event`. */
 export interface CachedValues {
-  /** @returns Bytes that stay valid; `undefined` if the value must be looked up. */
+  /**
+   * Returns the cached value, whose bytes stay valid, or `undefined` on a cache miss.
+   *
+   * @returns Bytes that stay valid; `undefined` if the value must be looked up.
+   */
   find(version: ReferringVersion): Uint8Array | undefined;
-  /** Hears of values that were looked up, one for each version. */
+  /** Passes values that were read from the engine, one for each version. The cache may keep them. */
   offer(versions: readonly ReferringVersion[], values: readonly Uint8Array[]): void;
 }
 
-/** The first keys of a range, which a page has passed. */
+/** The keys that one page of a paginated list has covered. */
 export interface ListedKeys {
   readonly at: Revision;
-  /** `at` is the newest revision of the view. */
+  /** True if the page was read at the newest revision of the view. */
   readonly isCurrent: boolean;
   readonly from: Uint8Array;
   readonly to: Uint8Array | undefined;
@@ -49,11 +53,11 @@ export interface ListedKeys {
   readonly next: Uint8Array;
 }
 
-/** The first rows from `from` (included) to `to` (excluded; `undefined`: no upper end). */
+/** A request for the first rows from `from` (included) to `to` (excluded; `undefined`: no upper end), with their keys as binary strings (*names*). */
 export interface NamedScan {
   readonly from: Uint8Array;
   readonly to: Uint8Array | undefined;
-  /** All keys of the range begin with this many bytes of `from`. The names lack them. */
+  /** The length of the prefix of `from` that all keys of the range have. The returned names omit this prefix. */
   readonly sharedBytes: number;
   readonly keysOnly: boolean;
   readonly rowsMax: number;
@@ -62,18 +66,18 @@ export interface NamedScan {
 export interface NamedRows {
   /** The keys as binary strings, ascending. At least one, unless `isLast`. */
   readonly names: readonly string[];
-  /** One for each name; none with `keysOnly`. They stay valid. */
+  /** The value of each key, or no values with `keysOnly`. Their bytes stay valid. */
   readonly values: readonly Uint8Array[];
   /** The range has no more rows. */
   readonly isLast: boolean;
 }
 
 export interface CountOptions {
-  /** A past revision; `undefined`: the keys of `latest`. */
+  /** The past revision at which to count. `undefined` means the current keys, in `latest`. */
   readonly at?: Revision | undefined;
   /** Stops after about this many read keys. */
   readonly readMax: number;
-  /** Asks for `tail` of the result, for so many keys. */
+  /** If set, the result's `tail` locates this many keys at the end of the range. */
   readonly lastKeys?: number;
 }
 
@@ -85,7 +89,7 @@ export interface ScanOptions {
   readonly expect?: number;
   /** The most bytes to read ahead, for a reader that soon stops. */
   readonly aheadBytesMax?: number;
-  /** `seek` may also go back. For single rows of a whole column in any order, because each seek reads only the next row. */
+  /** If true, `seek` may also move backwards. Use it to read single rows of a whole column in any order: each seek then reads only one row. */
   readonly seeksBack?: boolean;
 }
 
@@ -100,7 +104,7 @@ export interface RowIterator extends Disposable {
 export interface Row {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** The key-value of a row of `latest`, if the view has it at hand. */
+  /** The decoded key-value of a row of `latest`, if the view has it cached. */
   readonly keyValue?: KeyValue | undefined;
 }
 
@@ -117,7 +121,7 @@ export interface KeyCount {
   readonly read: number;
   /** Where the uncounted rest begins. It may be the start of the range, if the keys that were read lay before that. */
   readonly next: Uint8Array | undefined;
-  /** Where the last keys of the range are, if that was asked for and is known. */
+  /** The part of the range with its last keys, if `lastKeys` requested it and it is known. */
   readonly tail?: Tail | undefined;
 }
 

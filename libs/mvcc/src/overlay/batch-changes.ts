@@ -21,7 +21,7 @@ import type { LatestEntry } from "./latest-entry";
 import { SupersededRow } from "./superseded-row";
 import { isSeparate } from "../migrations/separate-values";
 
-const INLINE: ValuePlace = { sub: 0, rowBytes: 0 };
+const INLINE_LOCATION: ValuePlace = { sub: 0, rowBytes: 0 };
 
 /**
  * The rows that one apply batch has changed, in the order of their keys, until they are written. `latest` is written once per key, however
@@ -34,22 +34,22 @@ export class BatchChanges {
   readonly #largeValues = new Map<Revision, Uint8Array[]>();
   /** The first main revision that changed something. */
   #firstMain: Revision | undefined;
-  /** By how many bytes the store grows through the rows that are written already. */
-  #earlyGrowth = 0;
-  /** Where the next values are stored. Updates and deletes neither read nor move large ones. */
+  /** The bytes by which the store grows through the rows that bulk deletions have already written. */
+  #bulkDeleteGrowth = 0;
+  /** The layout for values that are put from now on. Updates and deletes neither read nor move large values. */
   layout = VALUE_LAYOUT;
 
-  /** @param cost Grows with each row. */
+  /** @param cost The batch's cost, to which each read or changed row is added. */
   constructor(readonly cost: BatchCost) {}
 
-  /** The rows of `latest` that have changed, without those that `deleteEarly` has written. */
+  /** The rows of `latest` that have changed, without those that `deleteDirectly` has written. */
   get latestRows(): readonly ChangedLatestRow[] {
     return this.#latest.all;
   }
 
-  /** Whether this batch has made the revision `at`, or an earlier one. */
-  reaches(at: Revision): boolean {
-    return this.#firstMain !== undefined && at >= this.#firstMain;
+  /** True if `revision` is at or after the first revision that this batch created. */
+  reaches(revision: Revision): boolean {
+    return this.#firstMain !== undefined && revision >= this.#firstMain;
   }
 
   /**
@@ -61,7 +61,8 @@ export class BatchChanges {
   put(entry: LatestEntry, kv: KeyValue, sub: number): Uint8Array {
     const { createRevision: create, modRevision: main, version, lease, value } = kv;
     this.#supersede(entry, main);
-    if (value.length <= (version > 1 ? this.layout.updatedInlineBytesMax : this.layout.inlineBytesMax)) {
+    const inlineBytesMax = version > 1 ? this.layout.updatedInlineBytesMax : this.layout.inlineBytesMax;
+    if (value.length <= inlineBytesMax) {
       const row = encodeLatest(create, main, version, lease, value, ROWS);
       this.#set(entry, row);
       return valueOfLatest(row);
@@ -78,15 +79,15 @@ export class BatchChanges {
     this.#set(entry, undefined);
   }
 
-  /** Deletes a row of the store that the batch hasn't touched, and keeps nothing of it in memory. */
+  /** Deletes a stored row that the batch hasn't touched. The deletion goes straight into the engine's batch, and no entry is kept in memory. */
   deleteEarly(key: Uint8Array, row: Uint8Array, main: Revision, batch: WriteBatch): void {
     batch.del("latest", key);
-    this.#earlyGrowth += new SupersededRow(key, row, main, true).writeTo(batch) - key.length - row.length;
+    this.#bulkDeleteGrowth += new SupersededRow(key, row, main, true).writeTo(batch) - key.length - row.length;
     this.count(row);
     this.#firstMain ??= main;
   }
 
-  /** Gives a key that `deleteEarly` has deleted the state that `delete` would have left. */
+  /** Gives the entry of a key that `deleteDirectly` has deleted the state that `delete` would have left. */
   recallDeletion(entry: LatestEntry, main: Revision): void {
     this.#supersede(entry, main, true);
     this.#set(entry, undefined);
@@ -111,7 +112,7 @@ export class BatchChanges {
     entry.supersededRow = row;
     if (row === undefined) return;
     if (this.layout.linksValues && !isSeparate(row))
-      entry.supersededValue = isReferring(row) ? referenceOf(row) : INLINE;
+      entry.supersededValue = isReferring(row) ? referenceOf(row) : INLINE_LOCATION;
     entry.historyBytes = historyBytesOf(entry.key, valueBytesOfLatest(row));
     this.#history.add(new SupersededRow(entry.key, row, main, isWritten));
   }
@@ -127,7 +128,7 @@ export class BatchChanges {
 
   /** Puts every change into `batch`. @returns By how many bytes the store grows; may be negative. */
   flush(batch: WriteBatch): number {
-    let growth = this.#earlyGrowth;
+    let growth = this.#bulkDeleteGrowth;
     for (const entry of this.#latest.all) {
       if (!entry.isWritten) growth -= entry.storedBytes;
       if (entry.row !== undefined) {
@@ -146,7 +147,7 @@ export class BatchChanges {
     this.cost.bytes += row?.length ?? 0;
   }
 
-  /** A row with a large value of this batch. */
+  /** Returns the event row of a large value that this batch has put, or `undefined` if `key` names no such row. */
   rowWithValue(column: "history" | "event", key: Uint8Array): Uint8Array | undefined {
     return column === "event" && this.#largeValues.size > 0 ? this.#valueRow(key) : undefined;
   }
@@ -165,7 +166,7 @@ export class BatchChanges {
     return link !== undefined && isBefore(link.key, to);
   }
 
-  /** By how many keys a range grows through the changes; may be negative. */
+  /** Returns the net number of keys that the changes add to a range. It may be negative. */
   growthOf(from: Uint8Array, to: Uint8Array | undefined): number {
     let growth = 0;
     for (let link = this.#latest.from(from); link !== undefined && isBefore(link.key, to); link = link.next) {

@@ -1,9 +1,7 @@
 /**
  * Deletes the keys of a range or a lease within an apply batch.
  *
- * Such a command may delete millions of keys, and an entry for each would take more memory than the keys themselves. So only the first
- * keys of a batch get entries. The deletions of the others go straight into the engine's batch, and only their names are kept. A later
- * command of the batch that touches one of them recalls it. Both ways write the same rows.
+ * Such a command may delete millions of keys, and a `LatestEntry` for each would take more memory than the keys themselves. So only the first keys of a batch get entries. The others are deleted in bulk: their deletions go straight into the engine's batch, and only their binary strings are kept. If a later command of the batch touches such a key, its entry is created then (*materialized*). Both paths write the same rows.
  */
 import { ScratchMemory, successorOf } from "@quorate/base";
 import { liveBytesOf } from "../rows/latest-row";
@@ -20,21 +18,19 @@ const FIRST_ROWS = 32;
 
 const SCRATCH_USER_KEY = new ScratchMemory();
 
-/** What a command does with the keys that it deletes. */
+/** The revision of a delete command, and its callbacks for the deleted keys. */
 export interface Deletion {
   readonly main: Revision;
+  /** Is called for each key that has an entry, and must delete it. */
   readonly entry: (entry: LatestEntry) => void;
-  /**
-   * For a row of the store that the batch hasn't touched. Its changes are already in the batch. Key and row are valid until the next
-   * call.
-   */
+  /** Is called for each stored row that was deleted in bulk. Its changes are already in the batch. Key and row are valid until the next call. */
   readonly stored: (key: Uint8Array, row: Uint8Array) => void;
 }
 
-/** Where a large deletion writes its rows at once. */
+/** The options of bulk deletions, which write their rows straight into the engine's batch. */
 export interface EarlyWrites {
   readonly batch: WriteBatch;
-  /** From how many deleted keys of the batch on. */
+  /** How many keys a batch deletes through entries before it deletes in bulk. */
   readonly afterKeys: number;
 }
 
@@ -45,38 +41,42 @@ export interface BatchDeletionsDependencies {
   readonly overlay: ReadView;
   readonly entries: BatchEntries;
   readonly changes: BatchChanges;
-  /** Without it, each deleted key gets an entry. */
+  /** Enables bulk deletions. If it is `undefined`, each deleted key gets an entry. */
   readonly early: EarlyWrites | undefined;
 }
 
 export class BatchDeletions {
-  /** Keys deleted by ranges and leases. */
+  /** How many keys the batch has deleted through ranges and leases. */
   #deletedKeys = 0;
 
   constructor(private readonly dependencies: BatchDeletionsDependencies) {}
 
-  /** Deletes the keys with these binary strings, which are in order. Ignores missing ones. */
+  /** Deletes keys, given as sorted binary strings. Missing keys are ignored. */
   deleteKeys(names: readonly string[], deletion: Deletion): void {
-    if (!this.#deleteFew(names, deletion))
+    if (!this.#tryDeleteWithEntries(names, deletion))
       for (let from = 0; from < names.length; from += LOOKUPS_MAX)
-        this.#deleteMany(names.slice(from, from + LOOKUPS_MAX), [], deletion);
+        this.#deleteInBulk(names.slice(from, from + LOOKUPS_MAX), [], deletion);
     this.dependencies.entries.removed.finish(deletion.main);
   }
 
-  /** Deletes the keys by entries of their own. @returns False if they are too many; then nothing is deleted. */
-  #deleteFew(names: readonly string[], deletion: Deletion): boolean {
-    if (names.length > this.#ordinaryDeletions) return false;
+  /**
+   * Deletes the keys through an entry for each.
+   *
+   * @returns False if there are too many. Nothing is deleted then.
+   */
+  #tryDeleteWithEntries(names: readonly string[], deletion: Deletion): boolean {
+    if (names.length > this.#entryDeletionsLeft) return false;
     this.#deletedKeys += names.length;
     const keys = names.map((name) => keyOfName(name, ROWS));
     this.dependencies.entries.forEachOf(keys, deletion.entry);
     return true;
   }
 
-  /** How many more keys are deleted by entries of their own. */
-  get #ordinaryDeletions(): number {
-    const { early } = this.dependencies;
-    if (early === undefined) return Number.POSITIVE_INFINITY;
-    return Math.max(early.afterKeys - this.#deletedKeys, 0);
+  /** How many more keys may be deleted through entries, before bulk deletion begins. */
+  get #entryDeletionsLeft(): number {
+    const { early: bulkDelete } = this.dependencies;
+    if (bulkDelete === undefined) return Number.POSITIVE_INFINITY;
+    return Math.max(bulkDelete.afterKeys - this.#deletedKeys, 0);
   }
 
   /**
@@ -97,20 +97,24 @@ export class BatchDeletions {
       const scan = { from: next, to, sharedBytes: 0, keysOnly: false, rowsMax: LOOKUPS_MAX };
       const { names, values, isLast } = readNamed<MvccColumn>(isChanged ? overlay : base, "latest", scan);
       if (!isChanged) changes.cost.rows += names.length;
-      if (!this.#deleteFew(names, deletion)) this.#deleteMany(names, values, deletion);
+      if (!this.#tryDeleteWithEntries(names, deletion)) this.#deleteInBulk(names, values, deletion);
       next = isLast ? undefined : successorOf(keyOfName(names.at(-1)!, SCRATCH_USER_KEY));
     }
     entries.removed.finish(deletion.main);
     return next;
   }
 
-  /** Deletes the first keys of a range by entries of their own. @returns Where the rest begins, if there is one. */
+  /**
+   * Deletes the first keys of a range through an entry for each.
+   *
+   * @returns The key at which the rest of the range begins, if there is one.
+   */
   #deleteFirst(from: Uint8Array, to: Uint8Array | undefined, deletion: Deletion): Uint8Array | undefined {
-    let left = Math.min(this.#ordinaryDeletions, FIRST_ROWS);
-    if (left === 0) return from;
+    let rowsLeft = Math.min(this.#entryDeletionsLeft, FIRST_ROWS);
+    if (rowsLeft === 0) return from;
     using rows = this.dependencies.overlay.scan("latest", from, to);
-    for (let row = rows.next(); row !== undefined; row = rows.next(), left -= 1) {
-      if (left === 0) return row.key;
+    for (let row = rows.next(); row !== undefined; row = rows.next(), rowsLeft -= 1) {
+      if (rowsLeft === 0) return row.key;
       this.#deletedKeys += 1;
       deletion.entry(this.dependencies.entries.ofScanned(row));
     }
@@ -118,38 +122,38 @@ export class BatchDeletions {
   }
 
   /**
-   * Deletes one or more keys, and writes the rows of those that have no entry at once.
+   * Deletes one or more keys in bulk: the rows of keys without an entry go straight into the engine's batch.
    *
-   * @param scanned The rows of the keys, or none.
+   * @param scanned The rows of the keys if a scan has read them, and otherwise empty.
    */
-  #deleteMany(names: readonly string[], scanned: readonly Uint8Array[], deletion: Deletion): void {
+  #deleteInBulk(names: readonly string[], scanned: readonly Uint8Array[], deletion: Deletion): void {
     const { base, entries } = this.dependencies;
     const first = keyOfName(names[0]!, ROWS);
     const last = keyOfName(names.at(-1)!, ROWS);
     const mayBeRemoved = entries.removed.overlaps(first, successorOf(last));
     const missing: Uint8Array[] = [];
-    const found: (LatestEntry | Uint8Array | undefined)[] = [];
-    for (let at = 0; at < names.length; at += 1) {
-      const name = names[at]!;
-      const known = mayBeRemoved ? entries.known(name, keyOfName(name, ROWS)) : entries.named(name);
-      const row = known ?? scanned[at];
+    const entriesOrRows: (LatestEntry | Uint8Array | undefined)[] = [];
+    for (let index = 0; index < names.length; index += 1) {
+      const name = names[index]!;
+      const entry = mayBeRemoved ? entries.known(name, keyOfName(name, ROWS)) : entries.named(name);
+      const row = entry ?? scanned[index];
       if (row === undefined) missing.push(keyOfName(name, ROWS));
-      found.push(row);
+      entriesOrRows.push(row);
     }
     const rows = missing.length === 0 ? [] : base.getMany("latest", missing);
-    for (let at = 0, next = 0; at < names.length; at += 1) {
-      const row = found[at] ?? rows[next++];
+    for (let index = 0, missingIndex = 0; index < names.length; index += 1) {
+      const row = entriesOrRows[index] ?? rows[missingIndex++];
       if (row instanceof LatestEntry) deletion.entry(row);
-      else if (row !== undefined) this.#deleteStored(names[at]!, row, deletion);
+      else if (row !== undefined) this.#deleteStored(names[index]!, row, deletion);
     }
     this.#deletedKeys += names.length;
   }
 
-  #deleteStored(name: string, row: Uint8Array, { main, stored }: Deletion): void {
-    const { entries, changes, early } = this.dependencies;
+  #deleteStored(name: string, row: Uint8Array, { main, stored: onBulkDeleted }: Deletion): void {
+    const { entries, changes, early: bulkDelete } = this.dependencies;
     const key = keyOfName(name, SCRATCH_USER_KEY);
-    changes.deleteEarly(key, row, main, early!.batch);
+    changes.deleteEarly(key, row, main, bulkDelete!.batch);
     entries.removed.add(name, liveBytesOf(key, row));
-    stored(key, row);
+    onBulkDeleted(key, row);
   }
 }

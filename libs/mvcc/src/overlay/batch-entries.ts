@@ -8,15 +8,15 @@ import type { BatchChanges } from "./batch-changes";
 import { ROWS } from "./batch-memory";
 import { LatestEntry } from "./latest-entry";
 
-/** Rows that one call looks up. More would save little time and need more memory at once. */
+/** How many rows one engine call looks up. More would save little time and need more memory at once. */
 export const LOOKUPS_MAX = 1000;
 
-const NOTHING_EXPECTED = new ExpectedEntries<LatestEntry>([], []);
+const NOTHING_PREFETCHED = new ExpectedEntries<LatestEntry>([], []);
 
 /** The keys that one apply batch has read or changed. Each is loaded once, and with others if possible. */
 export class BatchEntries {
   readonly #entries = new Map<string, LatestEntry>();
-  #expected = NOTHING_EXPECTED;
+  #prefetched = NOTHING_PREFETCHED;
   #removed = new RemovedKeys();
 
   constructor(
@@ -24,19 +24,19 @@ export class BatchEntries {
     private readonly changes: BatchChanges,
   ) {}
 
-  /** The keys of large deletions that have no entry. */
+  /** The keys that were deleted in bulk, and have no entry. */
   get removed(): RemovedKeys {
     return this.#removed;
   }
 
-  /** The entry with this binary string, if there is one. Keys in `removed` are not recalled. */
+  /** Returns the entry of a key, given as a binary string, if it has one. Keys in `removed` are not materialized. */
   named(name: string): LatestEntry | undefined {
     return this.#entries.get(name);
   }
 
   /** Loads the keys that the next commands look up, in about the same order. The keys are kept, not copied. */
   prefetch(keys: readonly Uint8Array[]): void {
-    this.#expected = new ExpectedEntries(keys, this.#loadAll(keys));
+    this.#prefetched = new ExpectedEntries(keys, this.#loadAll(keys));
   }
 
   /** Calls `visit` for each of `keys`, in their order. The keys are kept, not copied. */
@@ -57,8 +57,8 @@ export class BatchEntries {
     const missing: LatestEntry[] = [];
     const entries = keys.map((key) => {
       const name = binaryString(key);
-      const known = this.known(name, key);
-      if (known !== undefined) return known;
+      const existing = this.known(name, key);
+      if (existing !== undefined) return existing;
       const entry = new LatestEntry(key, undefined);
       missing.push(entry);
       this.#entries.set(name, entry);
@@ -69,18 +69,18 @@ export class BatchEntries {
       "latest",
       missing.map(({ key }) => key),
     );
-    for (const [at, entry] of missing.entries()) entry.loaded(this.#kept(rows[at]));
+    for (const [index, entry] of missing.entries()) entry.loaded(this.#copyRow(rows[index]));
     return entries;
   }
 
   /** The entry of `key`. Loads its row if needed. */
   of(key: Uint8Array): LatestEntry {
-    const expected = this.#expected.find(key);
-    if (expected !== undefined) return expected;
+    const prefetched = this.#prefetched.find(key);
+    if (prefetched !== undefined) return prefetched;
     const name = binaryString(key);
-    const known = this.known(name, key);
-    if (known !== undefined) return known;
-    const entry = new LatestEntry(key, this.#kept(this.base.get("latest", key)));
+    const existing = this.known(name, key);
+    if (existing !== undefined) return existing;
+    const entry = new LatestEntry(key, this.#copyRow(this.base.get("latest", key)));
     this.#entries.set(name, entry);
     return entry;
   }
@@ -93,32 +93,32 @@ export class BatchEntries {
     this.#entries.set(binaryString(key), entry);
   }
 
-  /** The entry of a key that the batch has touched, also by a large deletion. */
+  /** Returns the entry of a key that the batch has touched. A key that was deleted in bulk gets its entry now. */
   known(name: string, key: Uint8Array): LatestEntry | undefined {
-    const known = this.#entries.get(name);
-    if (known !== undefined) return known;
+    const existing = this.#entries.get(name);
+    if (existing !== undefined) return existing;
     const main = this.#removed.recall(key);
-    return main === undefined ? undefined : this.#recalled(key, this.base.get("latest", key)!, main);
+    return main === undefined ? undefined : this.#materializeEntry(key, this.base.get("latest", key)!, main);
   }
 
-  /** Makes the entry that a key of a large deletion would have without its early writes. */
-  #recalled(key: Uint8Array, row: Uint8Array, main: Revision): LatestEntry {
-    const entry = new LatestEntry(key, this.#kept(row));
+  /** Creates the entry that a key would have if it had not been deleted in bulk. */
+  #materializeEntry(key: Uint8Array, row: Uint8Array, main: Revision): LatestEntry {
+    const entry = new LatestEntry(key, this.#copyRow(row));
     this.#entries.set(binaryString(key), entry);
     this.changes.recallDeletion(entry, main);
     return entry;
   }
 
-  /** Makes entries for all keys of large deletions, if a range of user keys can have some of them. */
+  /** Creates entries for all keys that were deleted in bulk, if the given range may contain any of them. */
   recall(from: Uint8Array, to: Uint8Array | undefined): void {
     if (!this.#removed.overlaps(from, to)) return;
     const { spans } = this.#removed;
     this.#removed = new RemovedKeys();
     for (const { names, main } of spans) {
-      for (let at = 0; at < names.length; at += LOOKUPS_MAX) {
-        const keys = names.slice(at, at + LOOKUPS_MAX).map((name) => keyOfName(name, ROWS));
+      for (let start = 0; start < names.length; start += LOOKUPS_MAX) {
+        const keys = names.slice(start, start + LOOKUPS_MAX).map((name) => keyOfName(name, ROWS));
         const rows = this.base.getMany("latest", keys);
-        for (const [n, key] of keys.entries()) this.#recalled(key, rows[n]!, main);
+        for (const [index, key] of keys.entries()) this.#materializeEntry(key, rows[index]!, main);
       }
     }
   }
@@ -126,15 +126,15 @@ export class BatchEntries {
   /** The entry of a row that a scan has returned, which saves a second lookup. */
   ofScanned({ key, value }: Row): LatestEntry {
     const name = binaryString(key);
-    const known = this.#entries.get(name);
-    if (known !== undefined) return known;
+    const existing = this.#entries.get(name);
+    if (existing !== undefined) return existing;
     const entry = new LatestEntry(ROWS.copy(key), value);
     this.#entries.set(name, entry);
     return entry;
   }
 
   /** Copies the row: the engine reuses its memory at the next call. */
-  #kept(row: Uint8Array | undefined): Uint8Array | undefined {
+  #copyRow(row: Uint8Array | undefined): Uint8Array | undefined {
     return row === undefined ? undefined : ROWS.copy(row);
   }
 }

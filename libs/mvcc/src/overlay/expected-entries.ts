@@ -1,12 +1,9 @@
-/** How many keys are skipped to find the next one. A transaction skips the keys of the branch that it doesn't take. */
+/** How many keys a lookup skips at most. A transaction skips the keys of the branch that it doesn't take. */
 const SKIPPED_MAX = 128;
 
-/**
- * Entries of keys that will be looked up in about this order, by the same objects. So most lookups compare one pointer, and need neither
- * a string nor a `Map`.
- */
+/** The entries of prefetched keys. They are looked up in about the same order, and with the same key objects. So most lookups compare one pointer, and need neither a string nor a `Map`. */
 export class ExpectedEntries<Entry> {
-  #next = 0;
+  #nextIndex = 0;
 
   /** @param entries One for each of `keys`. */
   constructor(
@@ -16,11 +13,11 @@ export class ExpectedEntries<Entry> {
 
   /** @returns `undefined` if `key` isn't among the next keys. It may still have an entry. */
   find(key: Uint8Array): Entry | undefined {
-    const end = Math.min(this.#next + SKIPPED_MAX, this.keys.length);
-    for (let at = this.#next; at < end; at += 1) {
-      if (this.keys[at] !== key) continue;
-      this.#next = at + 1;
-      return this.entries[at];
+    const end = Math.min(this.#nextIndex + SKIPPED_MAX, this.keys.length);
+    for (let index = this.#nextIndex; index < end; index += 1) {
+      if (this.keys[index] !== key) continue;
+      this.#nextIndex = index + 1;
+      return this.entries[index];
     }
     return undefined;
   }

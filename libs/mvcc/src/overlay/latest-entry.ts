@@ -16,12 +16,12 @@ export class LatestEntry implements ChangedLatestRow {
   supersededRevision = 0 as Revision;
   /** Size of the `history` row that the last change made; 0 if it made none. */
   historyBytes = 0;
-  /** See `ValueChange`. */
+  /** The sub revision of an earlier put of the same revision whose large value the last change has made unreferenced. See `ValueChange`. */
   droppedSub: number | undefined;
   supersededValue: ValuePlace | undefined;
   /** The key's row before `changedIn`. */
   supersededRow: Uint8Array | undefined;
-  /** True if a large deletion has already put the deletion of the stored row into the engine's batch. */
+  /** True if a bulk deletion has already put the deletion of the stored row into the engine's batch. */
   isWritten = false;
 
   constructor(
@@ -31,12 +31,12 @@ export class LatestEntry implements ChangedLatestRow {
     this.loaded(row);
   }
 
-  /** The store has a row for the key, so a delete must be written. */
+  /** True if the store has a row for the key, so that a delete must be written. */
   get stored(): boolean {
     return this.storedBytes > 0;
   }
 
-  /** The current version refers to the value of its event. */
+  /** True if the current version has a large value, which is stored in its event's row. */
   get holdsValue(): boolean {
     return this.row !== undefined && isReferring(this.row);
   }

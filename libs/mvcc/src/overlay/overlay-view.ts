@@ -26,20 +26,22 @@ export class OverlayView implements ReadView {
   readonly deletions: BatchDeletions;
 
   /**
-   * @param early Default: nothing is written before `flush`.
-   * @param cost Grows with each row.
+   * @param bulkDelete Enables bulk deletions. By default nothing is written before `flush`.
+   * @param cost The batch's cost, to which each read or changed row is added.
    */
   constructor(
     private readonly base: ReadView,
-    early?: EarlyWrites,
+    bulkDelete?: EarlyWrites,
     readonly cost: BatchCost = { rows: 0, bytes: 0 },
   ) {
-    const changes = (this.changes = new BatchChanges(cost));
-    const entries = (this.entries = new BatchEntries(base, changes));
-    this.deletions = new BatchDeletions({ base, overlay: this, entries, changes, early });
+    const changes = new BatchChanges(cost);
+    const entries = new BatchEntries(base, changes);
+    this.changes = changes;
+    this.entries = entries;
+    this.deletions = new BatchDeletions({ base, overlay: this, entries, changes, early: bulkDelete });
   }
 
-  /** The cache holds no version of this batch, so those are looked up. */
+  /** The base view's cache of large values. It has no versions of this batch, so those are looked up. */
   get values(): ReadView["values"] {
     const { values } = this.base;
     return (
@@ -77,11 +79,11 @@ export class OverlayView implements ReadView {
   #getMany(column: MvccColumn, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
     if (column === "latest") return this.entries.load(keys).map(({ row }) => row);
     const rows = keys.map((key) => this.changes.rowWithValue(column, key));
-    const missing = keys.filter((_key, at) => rows[at] === undefined);
+    const missing = keys.filter((_key, index) => rows[index] === undefined);
     if (missing.length === 0) return rows;
     const stored = this.base.getMany(column, missing);
-    let next = 0;
-    return rows.map((row) => row ?? stored[next++]);
+    let storedIndex = 0;
+    return rows.map((row) => row ?? stored[storedIndex++]);
   }
 
   scan(
@@ -98,13 +100,13 @@ export class OverlayView implements ReadView {
   }
 
   countKeys(from: Uint8Array, to: Uint8Array | undefined, options: CountOptions): KeyCount | undefined {
-    const { at } = options;
+    const { at: revision } = options;
     // The store doesn't know the revisions of this batch.
-    if (at !== undefined && this.changes.reaches(at)) return undefined;
+    if (revision !== undefined && this.changes.reaches(revision)) return undefined;
     this.entries.recall(from, to);
     const stored = this.base.countKeys?.(from, to, options);
     this.cost.rows += stored?.read ?? 0;
-    if (stored === undefined || at !== undefined || !this.changes.hasChangeIn(from, to)) return stored;
+    if (stored === undefined || revision !== undefined || !this.changes.hasChangeIn(from, to)) return stored;
     return {
       ...stored,
       tail: undefined,

@@ -7,7 +7,7 @@ import type { WriteBatch } from "../model/view";
 import { ROWS } from "./batch-memory";
 import { isSeparate, endRowKey, encodeEnd } from "../migrations/separate-values";
 
-/** Memory for a row on its way into the batch, which copies it at once. */
+/** Scratch memory for the key and the row that are passed to the batch, which copies them at once. */
 const SCRATCH_KEY = new ScratchMemory();
 const SCRATCH_ROW = new ScratchMemory();
 
@@ -17,32 +17,36 @@ export class SupersededRow implements ChangedRow {
     readonly userKey: Uint8Array,
     readonly latest: Uint8Array,
     readonly superseding: Revision,
-    /** The batch has the row already. */
+    /** True if the row is already in the engine's batch. */
     readonly isWritten: boolean,
   ) {}
 
   get key(): Uint8Array {
-    return this.#keyIn(ROWS);
+    return this.#encodeKey(ROWS);
   }
 
   get row(): Uint8Array {
-    return this.#rowIn(ROWS);
+    return this.#encodeRow(ROWS);
   }
 
-  /** @returns The bytes of the row. */
+  /**
+   * Puts the row into `batch`.
+   *
+   * @returns The bytes of its key and value.
+   */
   writeTo(batch: WriteBatch): number {
-    const key = this.#keyIn(SCRATCH_KEY);
-    const row = this.#rowIn(SCRATCH_ROW);
+    const key = this.#encodeKey(SCRATCH_KEY);
+    const row = this.#encodeRow(SCRATCH_ROW);
     batch.put("history", key, row);
     return key.length + row.length;
   }
 
-  #keyIn(memory: Allocator): Uint8Array {
+  #encodeKey(memory: Allocator): Uint8Array {
     const key = historyKey(this.userKey, modOfLatest(this.latest), memory);
     return isSeparate(this.latest) ? endRowKey(key, memory) : key;
   }
 
-  #rowIn(memory: Allocator): Uint8Array {
+  #encodeRow(memory: Allocator): Uint8Array {
     return isSeparate(this.latest)
       ? encodeEnd(this.superseding, memory)
       : historyRowOf(this.latest, this.superseding, memory);

@@ -6,19 +6,16 @@ import { isLimitedFirst } from "./sorting";
 import type { RangeRequest, Revision } from "../model/types";
 import type { ReadView } from "../model/view";
 
-/** Each command has at least this part of the room, so that a small response needn't wait because the ones before it were large. */
-const OWN_PART = 1 / 256;
-/** All answers that wait for their clients may together hold this multiple of `bytesMax`. */
-const UNSENT_ROOMS = 4;
-/** Key-values that are read but not returned take time and no memory. They count with this part of their size. */
-const SCANNED_PART = 1 / 16;
+/** The fraction of the budget that each command gets at least, so that a small response isn't deferred because earlier ones were large. */
+const COMMAND_FRACTION_MIN = 1 / 256;
+/** The limit for all responses that their clients haven't fetched yet, as a multiple of `bytesMax`. */
+const UNSENT_BUDGET_FACTOR = 4;
+/** The fraction of their size with which key-values count if they are read but not returned. They cost time, but no memory. */
+const SCANNED_FRACTION = 1 / 16;
 /** The rows that are read at most to find the last keys of a range. */
 const LAST_ROWS_MAX = 10_000;
 
-/**
- * Limits the bytes of key-values that a group of commands, such as an apply batch, reads into memory for its responses. This limit is the
- * *room*. A range that exceeds it becomes an `UnreadRange`, and is read later.
- */
+/** A budget for the bytes of key-values that a group of commands, such as an apply batch, reads into memory for its responses. A range that exceeds the budget becomes an `UnreadRange`, and is read later. */
 export class AnswerRoom {
   /** The bytes of the key-values that were measured so far, also of those that did not fit. */
   askedBytes = 0;
@@ -29,51 +26,55 @@ export class AnswerRoom {
     readonly bytesMax: number,
     unsentBytes = 0,
   ) {
-    this.#leftBytes = Math.max(0, Math.min(bytesMax, UNSENT_ROOMS * bytesMax - unsentBytes));
+    this.#leftBytes = Math.max(0, Math.min(bytesMax, UNSENT_BUDGET_FACTOR * bytesMax - unsentBytes));
   }
 
   beginCommand(): void {
-    this.#leftBytes = Math.max(this.#leftBytes, OWN_PART * this.bytesMax);
+    this.#leftBytes = Math.max(this.#leftBytes, COMMAND_FRACTION_MIN * this.bytesMax);
   }
 
-  /** Takes the room for all that a range must read. Large values are not read for this. @returns False if too little is left. */
-  takes(view: ReadView, request: RangeRequest, current: Revision): boolean {
+  /**
+   * Charges the budget for all that a range must read. Large values are not read for this.
+   *
+   * @returns False if the budget is exceeded.
+   */
+  takes(view: ReadView, request: RangeRequest, currentRevision: Revision): boolean {
     if (this.bytesMax === Infinity || request.countOnly) return true;
-    const bytes = this.#bytesOfLast(view, request, current) ?? this.#bytesOfScan(view, request, current);
+    const bytes = this.#measureLastKeys(view, request, currentRevision) ?? this.#measureByScan(view, request, currentRevision);
     this.askedBytes += bytes;
     this.#leftBytes -= bytes;
     return bytes === 0 || this.#leftBytes >= 0;
   }
 
-  #bytesOfLast(view: ReadView, request: RangeRequest, current: Revision): number | undefined {
+  #measureLastKeys(view: ReadView, request: RangeRequest, currentRevision: Revision): number | undefined {
     if (isSingleKey(request)) return undefined;
-    const last = lastVersions(view, request, current, { bytes: Infinity, rows: LAST_ROWS_MAX });
+    const last = lastVersions(view, request, currentRevision, { bytes: Infinity, rows: LAST_ROWS_MAX });
     return last?.versions.reduce((bytes, version) => bytes + sizeOf(version, request.keysOnly), 0);
   }
 
-  /** Stops once the room is exceeded. */
-  #bytesOfScan(view: ReadView, request: RangeRequest, current: Revision): number {
+  /** Measures a range by scanning it, and stops once the budget is exceeded. */
+  #measureByScan(view: ReadView, request: RangeRequest, currentRevision: Revision): number {
     // One key beyond the limit is read, to tell whether there are more.
-    let wanted = request.limit > 0 && isLimitedFirst(request) ? request.limit + 1 : Infinity;
-    const at = request.revision > 0 ? request.revision : current;
-    const versions = openStoredVersions(view, request, at, current, wanted);
+    let versionsLeft = request.limit > 0 && isLimitedFirst(request) ? request.limit + 1 : Infinity;
+    const revision = request.revision > 0 ? request.revision : currentRevision;
+    const versions = openStoredVersions(view, request, revision, currentRevision, versionsLeft);
     try {
-      let scanned = 0;
-      let passed = 0;
+      let scannedBytes = 0;
+      let matchedBytes = 0;
       let largest = 0;
       let bytes = 0;
       for (let version = versions.next(); version !== undefined; version = versions.next()) {
         const size = sizeOf(version, needsNoValues(request));
-        scanned += size;
+        scannedBytes += size;
         if (passes(request, version)) {
-          passed += size;
+          matchedBytes += size;
           largest = Math.max(largest, size);
-          wanted -= 1;
+          versionsLeft -= 1;
         }
         // A sorted range may return any of its keys, so each counts like the largest.
-        const returned = request.limit > 0 ? Math.min(passed, request.limit * largest) : passed;
-        bytes = Math.max(returned, Math.ceil(SCANNED_PART * scanned));
-        if (wanted === 0 || bytes > this.#leftBytes) break;
+        const returnedBytes = request.limit > 0 ? Math.min(matchedBytes, request.limit * largest) : matchedBytes;
+        bytes = Math.max(returnedBytes, Math.ceil(SCANNED_FRACTION * scannedBytes));
+        if (versionsLeft === 0 || bytes > this.#leftBytes) break;
       }
       return bytes;
     } finally {

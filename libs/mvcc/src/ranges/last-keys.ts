@@ -5,35 +5,35 @@ import { versionInLatest } from "../rows/stored-version";
 import type { RangeRequest, RangeResponse, Revision, StoredVersion } from "../model/types";
 import type { ReadView, Row, Tail } from "../model/view";
 
-const FEW_KEYS = 128;
+const FORWARD_SCAN_KEYS_MAX = 128;
 
 /**
- * Answers a request for the last keys of a range without reading the whole range.
+ * Serves a request for the last keys of a range without reading the whole range.
  *
  * @returns `undefined` if the request is of another kind or exceeds the budget.
  */
 export function lastKeys(
   view: ReadView,
   request: RangeRequest,
-  current: Revision,
+  currentRevision: Revision,
   budget: RangeBudget,
 ): RangeResponse | undefined {
-  const last = lastVersions(view, request, current, budget);
+  const last = lastVersions(view, request, currentRevision, budget);
   if (last === undefined) return undefined;
   const { versions, count } = last;
   const kvs = answerOf(view, request, versions);
-  return { revision: current, kvs, more: count > request.limit, count };
+  return { revision: currentRevision, kvs, more: count > request.limit, count };
 }
 
 /** Like {@link lastKeys}, without reading large values. */
 export function lastVersions(
   view: ReadView,
   request: RangeRequest,
-  current: Revision,
+  currentRevision: Revision,
   budget: RangeBudget,
 ): { readonly versions: readonly StoredVersion[]; readonly count: number } | undefined {
   const { key, limit, sortOrder, sortTarget } = request;
-  const isPast = request.revision > 0 && request.revision < current;
+  const isPast = request.revision > 0 && request.revision < currentRevision;
   if (sortOrder !== "descend" || sortTarget !== "key" || isPast || isFiltered(request)) return undefined;
   if (limit <= 0 || limit >= budget.rows) return undefined;
   const to = upperEndOf(request);
@@ -56,8 +56,8 @@ export function lastVersions(
 /** Yields the last rows, descending. */
 function* lastRows(view: ReadView, { from, to, count }: Tail, limit: number): Generator<Row> {
   if (count === 0) return;
-  // A few keys may lie among many deleted ones. RocksDB passes those many times faster forwards, and forward scans are cached.
-  if (count <= FEW_KEYS) {
+  // A few keys may lie among many tombstones. RocksDB skips those many times faster in a forward scan, and forward scans are cached.
+  if (count <= FORWARD_SCAN_KEYS_MAX) {
     using rows = view.scan("latest", from, to);
     return yield* Array.from({ length: count }, () => rows.next())
       .filter((row) => row !== undefined)
@@ -65,7 +65,7 @@ function* lastRows(view: ReadView, { from, to, count }: Tail, limit: number): Ge
       .reverse();
   }
   using rows = view.scan("latest", from, to, { reverse: true, expect: Math.min(limit, count) });
-  for (let left = Math.min(limit, count); left > 0; left -= 1) {
+  for (let rowsLeft = Math.min(limit, count); rowsLeft > 0; rowsLeft -= 1) {
     const row = rows.next();
     if (row !== undefined) yield row;
   }

@@ -7,41 +7,45 @@ import { CurrentVersions, currentVersion, PastVersions, versionAt, type Versions
 import type { ReadView, KeyCount } from "../model/view";
 
 /**
- * The versions of a range at revision `at`, for a reader that looks at each of them.
+ * Opens the versions of a range at `revision`, for a reader that examines each of them.
  *
- * @param current The newest revision in the view.
- * @param readsValues False: large values are not read.
- * @param budget With it, the versions may be cut: see `Versions.isCut`.
+ * @param currentRevision The newest revision in the view.
+ * @param readsValues If false, large values are not read.
+ * @param budget If it is given, the versions may end early: see `Versions.isTruncated`.
  */
 export function openVersions(
   view: ReadView,
   keys: KeyRange,
-  at: Revision,
-  current: Revision,
+  revision: Revision,
+  currentRevision: Revision,
   readsValues: boolean,
   budget?: RangeBudget,
 ): Omit<Versions, "countRest"> {
-  const versions = openStoredVersions(view, keys, at, current, Infinity, budget);
+  const versions = openStoredVersions(view, keys, revision, currentRevision, Infinity, budget);
   return readsValues ? new VersionsWithValues(view, versions) : versions;
 }
 
-/** {@link openVersions} without reading large values. @param wanted Maximum number of versions that the caller will read. */
+/**
+ * Like {@link openVersions}, but without reading large values.
+ *
+ * @param expectedCount The maximum number of versions that the caller will read.
+ */
 export function openStoredVersions(
   view: ReadView,
   keys: KeyRange,
-  at: Revision,
-  current: Revision,
-  wanted: number = Number.POSITIVE_INFINITY,
+  revision: Revision,
+  currentRevision: Revision,
+  expectedCount: number = Number.POSITIVE_INFINITY,
   budget?: RangeBudget,
 ): Versions {
   if (isSingleKey(keys))
     return new OneVersion(
       keys.key,
-      at < current ? versionAt(view, keys.key, at) : currentVersion(view, keys.key),
+      revision < currentRevision ? versionAt(view, keys.key, revision) : currentVersion(view, keys.key),
     );
   if (isEmptyRange(keys)) return new OneVersion(keys.key, undefined);
-  if (at < current) return new PastVersions(view, keys, at, budget);
-  return new CurrentVersions(view, keys, Number.isFinite(wanted) ? wanted : undefined);
+  if (revision < currentRevision) return new PastVersions(view, keys, revision, budget);
+  return new CurrentVersions(view, keys, Number.isFinite(expectedCount) ? expectedCount : undefined);
 }
 
 class OneVersion implements Versions {
@@ -54,7 +58,7 @@ class OneVersion implements Versions {
     this.#version = version;
   }
 
-  /** Only one key is in the range, so this is behind it. */
+  /** The key after the only key of the range. */
   get nextKey(): Uint8Array {
     return successorOf(this.key);
   }

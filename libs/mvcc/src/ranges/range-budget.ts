@@ -1,4 +1,4 @@
-/** How much may still be read in this turn. Reads reduce it; the last row may make it negative. */
+/** How much may still be read in this time slice. Reads reduce it, and the last row may make it negative. */
 export interface RangeBudget {
   bytes: number;
   rows: number;

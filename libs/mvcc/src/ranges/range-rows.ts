@@ -3,7 +3,7 @@ import type { KeyValue, RangeRequest, StoredVersion } from "../model/types";
 import type { ReadView } from "../model/view";
 import { withoutValue, withValues } from "../rows/stored-version";
 
-/** Maximum bytes of a key-value in a response, without its key and value. It decides whether a command runs, so it must not change. */
+/** The most bytes that a key-value takes in a response, besides its key and value. It decides whether a command runs, so it must not change. */
 export const KEY_VALUE_BYTES = 64;
 
 export function isFiltered(request: RangeRequest): boolean {
@@ -23,7 +23,7 @@ export function passes(request: RangeRequest, kv: Omit<KeyValue, "value">): bool
   return request.minCreateRevision === 0 || kv.createRevision >= request.minCreateRevision;
 }
 
-/** The memory of a row, which also counts against the budget. */
+/** Returns the size of a version with its value, which is charged to the read budget. */
 export function bytesOf(version: StoredVersion): number {
   return sizeOf(version, false);
 }
@@ -38,7 +38,7 @@ export function needsNoValues(request: RangeRequest): boolean {
   return request.keysOnly && request.sortTarget !== "value";
 }
 
-/** The key-values that a request gets for these versions. Only now are large values read. */
+/** Converts versions to the key-values of a response. Only now are large values read. */
 export function answerOf(
   view: ReadView,
   request: RangeRequest,

@@ -11,28 +11,27 @@ import { inOwnMemory, withoutValue, withValues } from "../rows/stored-version";
 import type { Versions } from "./versions";
 import type { ReadView, KeyCount } from "../model/view";
 
-/** A range with a lower limit is hardly ever the first page of a list, and there are many such ranges. */
+/** The lowest limit with which a range counts as the first page of a list. Ranges with a lower limit hardly ever are, and there are many of them. */
 const PAGE_KEYS_MIN = 100;
 
 /**
- * Answers a range. The caller must have checked its revision.
+ * Serves a range request. The caller must have checked its revision.
  *
- * @param current The newest revision in the view, which is also the revision of the response.
- * @param counting False: `count` is 0 and keys after the limit aren't read, unless the request is for a count only. Pages use this,
- * because each page would count the rest again.
+ * @param currentRevision The newest revision in the view, which is also the revision of the response.
+ * @param counting If false, `count` is 0 and keys after the limit aren't read, unless the request is for a count only. Pages use this, because each page would count the rest again.
  * @returns Keys and values that the caller may keep.
  */
 export function range(
   view: ReadView,
   request: RangeRequest,
-  current: Revision,
+  currentRevision: Revision,
   counting = true,
 ): RangeResponse {
   if (isLimitedFirst(request) || isLookup(request)) {
-    return rangeWithin(view, request, current, { counting, budget: undefined }).response;
+    return readRangeInKeyOrder(view, request, currentRevision, { counting, budget: undefined }).response;
   }
   const budget: RangeBudget = { bytes: Number.POSITIVE_INFINITY, rows: Number.POSITIVE_INFINITY };
-  const sorted = sortedWithin(view, request, current, budget, Number.POSITIVE_INFINITY);
+  const sorted = readSortedRange(view, request, currentRevision, budget, Number.POSITIVE_INFINITY);
   invariant(sorted !== undefined && "response" in sorted, "a range without a budget is read whole");
   return counting ? sorted.response : { ...sorted.response, count: 0 };
 }
@@ -50,24 +49,24 @@ export interface RangeSlice {
  *
  * Only a range in key order can be read in parts.
  *
- * @param current As for {@link range}.
+ * @param currentRevision As for {@link range}.
  * @returns `undefined` if the range is not in key order and exceeds the budget. Use a {@link SortedRange} then.
  */
 export function rangeSlice(
   view: ReadView,
   request: RangeRequest,
-  current: Revision,
+  currentRevision: Revision,
   budget: RangeBudget,
 ): RangeSlice | Extract<SortedRangeResult, { error: unknown }> | undefined {
   if (isSpent(budget)) {
-    return { response: { revision: current, kvs: [], more: false, count: 0 }, next: request.key };
+    return { response: { revision: currentRevision, kvs: [], more: false, count: 0 }, next: request.key };
   }
   if (isLimitedFirst(request) || isLookup(request)) {
-    const slice = rangeWithin(view, request, current, { counting: true, budget });
-    const isPart = slice.next !== undefined && !request.countOnly && sortingOf(request) !== undefined;
-    return isPart ? undefined : slice;
+    const slice = readRangeInKeyOrder(view, request, currentRevision, { counting: true, budget });
+    const isUnsortedPart = slice.next !== undefined && !request.countOnly && sortingOf(request) !== undefined;
+    return isUnsortedPart ? undefined : slice;
   }
-  const sorted = sortedWithin(view, request, current, budget);
+  const sorted = readSortedRange(view, request, currentRevision, budget);
   return sorted === undefined || "error" in sorted ? sorted : { ...sorted, next: undefined };
 }
 
@@ -76,60 +75,60 @@ function isLookup(request: RangeRequest): boolean {
   return request.countOnly || isSingleKey(request) || isEmptyRange(request);
 }
 
-function sortedWithin(
+function readSortedRange(
   view: ReadView,
   request: RangeRequest,
-  current: Revision,
+  currentRevision: Revision,
   budget: RangeBudget,
   bytesMax?: number,
 ): SortedRangeResult | undefined {
-  const last = lastKeys(view, request, current, budget);
+  const last = lastKeys(view, request, currentRevision, budget);
   if (last !== undefined) return { response: last };
-  const revisions = { revision: current, compactRevision: -1 as Revision };
+  const revisions = { revision: currentRevision, compactRevision: -1 as Revision };
   const source = { view, revisions: () => revisions, ...(bytesMax === undefined ? {} : { bytesMax }) };
   using sorted = new SortedRange(request, source);
   return sorted.step(budget);
 }
 
-interface Reading {
+interface ReadOptions {
   readonly counting: boolean;
-  /** `undefined`: no limit. */
+  /** The read budget. `undefined` means no limit. */
   readonly budget: RangeBudget | undefined;
 }
 
-/** Without `next` the result is complete and sorted. */
-function rangeWithin(view: ReadView, request: RangeRequest, current: Revision, reading: Reading): RangeSlice {
-  const at = request.revision > 0 ? request.revision : current;
+/** Reads a range in key order, as far as the budget allows. If the result has no `next`, it is complete and sorted. */
+function readRangeInKeyOrder(view: ReadView, request: RangeRequest, currentRevision: Revision, options: ReadOptions): RangeSlice {
+  const revision = request.revision > 0 ? request.revision : currentRevision;
   const { limit } = request;
   const versions = openStoredVersions(
     view,
     request,
-    at,
-    current,
+    revision,
+    currentRevision,
     limit > 0 ? limit + 1 : Infinity,
-    reading.budget,
+    options.budget,
   );
   try {
     if (request.countOnly) {
-      const { count, next } = countRest(versions, reading.budget);
-      return { response: { revision: current, kvs: [], more: false, count }, next };
+      const { count, next } = countRemaining(versions, options.budget);
+      return { response: { revision: currentRevision, kvs: [], more: false, count }, next };
     }
-    const { found, read, page, next } = collect(versions, request, reading.budget);
-    const more = limit > 0 && found.length > limit;
-    const isList = reading.counting && limit > 0 && (more || next !== undefined);
-    if (isList && page !== undefined && (at < current || limit >= PAGE_KEYS_MIN))
-      view.listed?.({ at, isCurrent: at === current, from: request.key, to: upperEndOf(request), ...page });
-    const rest = more && reading.counting ? countRest(versions, reading.budget) : { count: 0, next };
-    const kvs = answerOf(view, request, inOrder(view, request, found));
-    const response = { revision: current, kvs, more, count: reading.counting ? read + rest.count : 0 };
-    return { response, next: isSingleKey(request) ? undefined : rest.next };
+    const { found: matches, read, page, next } = collect(versions, request, options.budget);
+    const more = limit > 0 && matches.length > limit;
+    const isList = options.counting && limit > 0 && (more || next !== undefined);
+    if (isList && page !== undefined && (revision < currentRevision || limit >= PAGE_KEYS_MIN))
+      view.listed?.({ at: revision, isCurrent: revision === currentRevision, from: request.key, to: upperEndOf(request), ...page });
+    const remainder = more && options.counting ? countRemaining(versions, options.budget) : { count: 0, next };
+    const kvs = answerOf(view, request, sortAndLimit(view, request, matches));
+    const response = { revision: currentRevision, kvs, more, count: options.counting ? read + remainder.count : 0 };
+    return { response, next: isSingleKey(request) ? undefined : remainder.next };
   } finally {
     versions.close();
   }
 }
 
-interface Collected {
-  /** They pass the filters. One beyond the limit tells that there are more. */
+interface CollectedVersions {
+  /** The versions that pass the filters. One beyond the limit shows that there are more. */
   readonly found: StoredVersion[];
   /** The number of all versions that were read. */
   readonly read: number;
@@ -140,41 +139,41 @@ interface Collected {
 }
 
 /** Reads at least one row, and no large value. */
-function collect(versions: Versions, request: RangeRequest, budget: RangeBudget | undefined): Collected {
-  const found: StoredVersion[] = [];
+function collect(versions: Versions, request: RangeRequest, budget: RangeBudget | undefined): CollectedVersions {
+  const matches: StoredVersion[] = [];
   const filtered = isFiltered(request);
-  // Drops values early. Otherwise a keys-only answer would hold all of them in memory until it is sent.
-  const bare = needsNoValues(request);
+  // Drop values early. Otherwise a keys-only request would keep all of them in memory until its response is sent.
+  const dropsValues = needsNoValues(request);
   const limit = request.limit > 0 ? request.limit : Infinity;
-  let page: Collected["page"];
+  let page: CollectedVersions["page"];
   for (let read = 0; ;) {
-    if (found.length > limit) return { found, read, page, next: undefined };
-    const isOver = budget !== undefined && read > 0 && isSpent(budget);
-    const version = isOver ? undefined : versions.next();
+    if (matches.length > limit) return { found: matches, read, page, next: undefined };
+    const isBudgetSpent = budget !== undefined && read > 0 && isSpent(budget);
+    const version = isBudgetSpent ? undefined : versions.next();
     if (version === undefined) {
-      const next = isOver || versions.isCut === true ? versions.nextKey : undefined;
-      return { found, read, page: page ?? (next && { count: read, next }), next };
+      const next = isBudgetSpent || versions.isCut === true ? versions.nextKey : undefined;
+      return { found: matches, read, page: page ?? (next && { count: read, next }), next };
     }
     read += 1;
     if (budget !== undefined) budget.rows -= 1;
     if (filtered && !passes(request, version)) continue;
-    const kept = bare ? withoutValue(version) : version;
-    if (found.push(filtered ? inOwnMemory(kept) : kept) === limit && !isSingleKey(request))
-      page = { count: read, next: versions.nextKey };
-    if (budget !== undefined) budget.bytes -= bytesOf(kept);
+    const retained = dropsValues ? withoutValue(version) : version;
+    matches.push(filtered ? inOwnMemory(retained) : retained);
+    if (matches.length === limit && !isSingleKey(request)) page = { count: read, next: versions.nextKey };
+    if (budget !== undefined) budget.bytes -= bytesOf(retained);
   }
 }
 
 /** Sorts the versions if the request asks for that, and then applies its limit. */
-function inOrder(view: ReadView, request: RangeRequest, found: StoredVersion[]): readonly StoredVersion[] {
-  const versions = request.sortTarget === "value" ? withValues(view, found) : found;
+function sortAndLimit(view: ReadView, request: RangeRequest, matches: StoredVersion[]): readonly StoredVersion[] {
+  const versions = request.sortTarget === "value" ? withValues(view, matches) : matches;
   const sort = sortingOf(request);
   if (sort !== undefined) versions.sort(sort);
   if (request.limit > 0 && versions.length > request.limit) versions.length = request.limit;
   return versions;
 }
 
-function countRest(versions: Versions, budget: RangeBudget | undefined): KeyCount {
+function countRemaining(versions: Versions, budget: RangeBudget | undefined): KeyCount {
   if (budget === undefined) return versions.countRest();
   const counted = versions.countRest(Math.max(1, budget.rows));
   budget.rows -= counted.read;

@@ -10,7 +10,7 @@ import { inOwnMemory, withoutValue } from "../rows/stored-version";
 
 /** Limits the response to a range that is not in key order, because it must be in memory as a whole. */
 export const SORTED_BYTES_MAX = 32 * 1024 * 1024;
-/** Compactions may make a read in steps start again this often. Then it is read in one step. */
+/** How often compactions may restart a read that runs in steps. After that, it is read in one step. */
 export const RESTARTS_MAX = 2;
 
 export type SortedRangeResult =
@@ -32,7 +32,7 @@ export class SortedRange implements Disposable {
   #steps = this.#run();
   #budget: RangeBudget = { bytes: 0, rows: 0 };
   /** The revision that the steps read. */
-  #at = Number.POSITIVE_INFINITY;
+  #readRevision = Number.POSITIVE_INFINITY;
   #restarts = 0;
 
   constructor(
@@ -45,7 +45,7 @@ export class SortedRange implements Disposable {
     const { compactRevision } = this.source.revisions();
     if (this.request.revision > 0 && this.request.revision < compactRevision)
       return { error: { code: "compacted", requested: this.request.revision, compacted: compactRevision } };
-    if (compactRevision > this.#at) {
+    if (compactRevision > this.#readRevision) {
       this.#steps = this.#run();
       this.#restarts += 1;
     }
@@ -62,11 +62,12 @@ export class SortedRange implements Disposable {
     const { request } = this;
     const { view, revisions, bytesMax = SORTED_BYTES_MAX } = this.source;
     const { revision } = revisions();
-    const at = (this.#at = request.revision > 0 ? request.revision : revision);
-    const selection = new Selection(request);
+    const readRevision = request.revision > 0 ? request.revision : revision;
+    this.#readRevision = readRevision;
+    const selection = new TopVersions(request);
     for (let key: Uint8Array | undefined = request.key; key !== undefined;) {
       while (isSpent(this.#budget)) yield;
-      key = this.#select(selection, key, at, bytesMax);
+      key = this.#select(selection, key, readRevision, bytesMax);
       if (selection.exceeds(bytesMax)) return { error: { code: "range-too-large", bytesMax } };
     }
     const versions = selection.sorted();
@@ -81,12 +82,16 @@ export class SortedRange implements Disposable {
     return { response: { revision, kvs, more: selection.hasMore, count: selection.count } };
   }
 
-  /** Offers the versions from `key` on. No scan stays open between two steps. @returns Where the rest begins, if there is one. */
-  #select(selection: Selection, key: Uint8Array, at: Revision, bytesMax: number): Uint8Array | undefined {
+  /**
+   * Adds the versions from `key` on to the selection, as far as the budget allows. No scan stays open between two steps.
+   *
+   * @returns The key at which the rest of the range begins, if there is one.
+   */
+  #select(selection: TopVersions, key: Uint8Array, revision: Revision, bytesMax: number): Uint8Array | undefined {
     const { view, revisions } = this.source;
     const keys = { key, rangeEnd: this.request.rangeEnd };
     const readsValues = this.request.sortTarget === "value";
-    const versions = openVersions(view, keys, at, revisions().revision, readsValues, this.#budget);
+    const versions = openVersions(view, keys, revision, revisions().revision, readsValues, this.#budget);
     let isFirst = true;
     try {
       for (let version = versions.next(); version !== undefined; version = versions.next()) {
@@ -103,64 +108,64 @@ export class SortedRange implements Disposable {
   }
 }
 
-/** The first versions in the order of a request. It keeps only about as many as the limit allows. */
-class Selection {
-  /** Of all versions, including those that the filters exclude. */
+/** A top-k selection: the first versions in the sort order of a request. It retains only about as many as the limit allows. */
+class TopVersions {
+  /** The number of all versions, including those that the filters exclude. */
   count = 0;
-  #passed = 0;
+  #matchCount = 0;
   readonly #compare: Comparator;
-  readonly #isLimitedFirst: boolean;
-  readonly #kept: StoredVersion[] = [];
-  /** What the kept versions will take with their values. */
-  #keptBytes = 0;
+  readonly #limitsBeforeSorting: boolean;
+  readonly #candidates: StoredVersion[] = [];
+  /** The bytes that the candidates will take with their values. */
+  #candidateBytes = 0;
   /** The last version within the limit, once the limit is reached. */
-  #last: StoredVersion | undefined;
+  #cutoff: StoredVersion | undefined;
 
   constructor(private readonly request: RangeRequest) {
     const compare = sortingOf(request);
     invariant(compare !== undefined, "a range in key order is not sorted");
     this.#compare = compare;
-    this.#isLimitedFirst = isLimitedFirst(request);
+    this.#limitsBeforeSorting = isLimitedFirst(request);
   }
 
   get hasMore(): boolean {
-    return this.request.limit > 0 && this.#passed > this.request.limit;
+    return this.request.limit > 0 && this.#matchCount > this.request.limit;
   }
 
-  /** Versions must come in key order. */
+  /** Adds a version. Versions must come in key order. */
   offer(version: StoredVersion): void {
     const { request } = this;
     const { limit } = request;
     this.count += 1;
     if (!passes(request, version)) return;
-    this.#passed += 1;
-    if (limit > 0 && this.#isLimitedFirst && this.#passed > limit + 1) return;
-    // An equal one is later in key order, so it is beyond the limit too.
-    if (this.#last !== undefined && this.#compare(version, this.#last) >= 0) return;
-    const kept = needsNoValues(request) ? withoutValue(version) : version;
-    this.#kept.push(inOwnMemory(kept));
-    this.#keptBytes += sizeOf(kept, false);
-    if (limit > 0 && !this.#isLimitedFirst && this.#kept.length >= 2 * limit) this.#sort();
+    this.#matchCount += 1;
+    if (limit > 0 && this.#limitsBeforeSorting && this.#matchCount > limit + 1) return;
+    // A version that equals the cutoff is later in key order, so it is beyond the limit too.
+    if (this.#cutoff !== undefined && this.#compare(version, this.#cutoff) >= 0) return;
+    const candidate = needsNoValues(request) ? withoutValue(version) : version;
+    this.#candidates.push(inOwnMemory(candidate));
+    this.#candidateBytes += sizeOf(candidate, false);
+    if (limit > 0 && !this.#limitsBeforeSorting && this.#candidates.length >= 2 * limit) this.#sortAndTrim();
   }
 
   exceeds(bytesMax: number): boolean {
-    if (this.#keptBytes > bytesMax) this.#sort();
-    return this.#keptBytes > bytesMax;
+    if (this.#candidateBytes > bytesMax) this.#sortAndTrim();
+    return this.#candidateBytes > bytesMax;
   }
 
   sorted(): readonly StoredVersion[] {
     const { limit } = this.request;
-    this.#kept.sort(this.#compare);
-    return limit > 0 ? this.#kept.slice(0, limit) : this.#kept;
+    this.#candidates.sort(this.#compare);
+    return limit > 0 ? this.#candidates.slice(0, limit) : this.#candidates;
   }
 
   /** Drops the versions beyond the limit. The sort is stable, so equal ones stay in key order. */
-  #sort(): void {
+  #sortAndTrim(): void {
     const { limit } = this.request;
-    this.#kept.sort(this.#compare);
-    if (limit <= 0 || this.#isLimitedFirst || this.#kept.length < limit) return;
-    this.#kept.length = limit;
-    this.#last = this.#kept[limit - 1];
-    this.#keptBytes = this.#kept.reduce((sum, version) => sum + sizeOf(version, false), 0);
+    this.#candidates.sort(this.#compare);
+    if (limit <= 0 || this.#limitsBeforeSorting || this.#candidates.length < limit) return;
+    this.#candidates.length = limit;
+    this.#cutoff = this.#candidates[limit - 1];
+    this.#candidateBytes = this.#candidates.reduce((sum, version) => sum + sizeOf(version, false), 0);
   }
 }

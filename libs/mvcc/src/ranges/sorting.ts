@@ -2,10 +2,14 @@ import { assertNever, compareBytes } from "@quorate/base";
 import { isFiltered } from "./range-rows";
 import type { RangeRequest, StoredVersion } from "../model/types";
 
-/** Values must have been read if the order is by value. */
+/** Compares two versions for sorting. If the order is by value, their values must have been read. */
 export type Comparator = (a: StoredVersion, b: StoredVersion) => number;
 
-/** @returns `undefined` if the request wants key order, which versions have anyway. Equal elements stay in key order. */
+/**
+ * Returns the comparator for a request's sort order. Equal elements stay in key order.
+ *
+ * @returns `undefined` if the request wants key order, which versions have anyway.
+ */
 export function sortingOf(request: RangeRequest): Comparator | undefined {
   const ascending = ascendingBy(request);
   if (request.sortOrder === "descend") return (a, b) => ascending(b, a);

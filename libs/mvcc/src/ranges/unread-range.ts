@@ -2,10 +2,10 @@
  * Reads the key-values of a response that is too large for memory, while the response is being sent.
  *
  * A transaction of 100 bytes may return a gigabyte. etcd builds the whole response in memory. Here that would break the member's memory
- * limit, and would hold up the entries behind the transaction until all is read.
+ * limit, and would block the entries after the transaction until all is read.
  *
  * But the store keeps old versions, so the key-values can be read later. The response gets only an `UnreadRange`: the request, and the
- * revision at which to read it. This file turns that note into chunks of key-values. Each chunk opens a new scan, so the store may go on
+ * revision at which to read it. This file turns it into chunks of key-values. Each chunk opens a new scan, so the store may go on
  * changing in between, as long as that revision's history is kept. The range is read twice: `measure` finds the size, which gRPC must send
  * first, and `read` yields the contents.
  *
@@ -13,7 +13,7 @@
  *
  * - A range in a transaction sees the earlier operations of that transaction, but not the later ones. No revision shows that state. So the
  *   range is read at the revision before the transaction, and the keys that were `changed` so far are taken from the next revision. If the
- *   transaction changes a key twice, the note itself holds the versions in between (`interim`).
+ *   transaction changes a key twice, the `UnreadRange` itself has the versions in between (`interim`).
  * - A sorted range may not fit into memory either. It is then read in several passes, and each pass selects the next key-values in the sort
  *   order, as many as fit. The time grows with the square of the range's size.
  */
@@ -34,7 +34,7 @@ import type {
 import { versionAt } from "./versions";
 import type { ReadView } from "../model/view";
 
-/** The store as it is now. It may change between two chunks, as long as it keeps the history at the revision of the range. */
+/** Returns the store as it is now. The store may change between two chunks, as long as it keeps the history at the revision of the range. */
 export type CurrentStore = () => { readonly view: ReadView; readonly revision: Revision };
 
 export interface UnreadRangeLimits {
@@ -44,19 +44,23 @@ export interface UnreadRangeLimits {
   readonly sortedBytes: () => number;
 }
 
-/** Each chunk takes a few milliseconds at most. A chunk may be empty, so that the caller can pause. */
+/** A generator of chunks of versions. Each chunk takes a few milliseconds at most. A chunk may be empty, so that the caller can pause. */
 type Chunks<Version, Result = void> = Generator<readonly Version[], Result, void>;
 
 const CHUNK_BYTES = 128 * 1024;
 /** The heap memory of a selected key-value, without its bytes. */
 const OBJECT_BYTES = 200;
 /** The rows that a count reads between two pauses. */
-const COUNTED_ROWS = 1000;
+const COUNT_STEP_ROWS = 1000;
 
-/** Returns a response whose key-values are all read later. @param current The revision of the response. */
-export function unreadResponse(request: RangeRequest, current: Revision): RangeResponse {
-  const unread = { request: request.revision > 0 ? request : { ...request, revision: current }, changed: [] };
-  return { revision: current, kvs: [], more: false, count: 0, unread };
+/**
+ * Returns a response whose key-values are all read later.
+ *
+ * @param currentRevision The revision of the response.
+ */
+export function unreadResponse(request: RangeRequest, currentRevision: Revision): RangeResponse {
+  const unread = { request: request.revision > 0 ? request : { ...request, revision: currentRevision }, changed: [] };
+  return { revision: currentRevision, kvs: [], more: false, count: 0, unread };
 }
 
 /** Reads ranges of any size in chunks, with little memory. No scan stays open between two chunks. */
@@ -70,113 +74,113 @@ export class UnreadRanges {
   *measure(range: UnreadRange): Chunks<StoredVersion, Pick<RangeResponse, "more" | "count">> {
     const { request } = range;
     if (request.countOnly) return { more: false, count: yield* this.#count(range) };
-    const chunks = request.limit > 0 ? this.#ordered(range) : this.#passing(range);
-    let returned = 0;
-    const more = yield* upTo(request.limit, chunks, (chunk) => {
-      returned += chunk.length;
+    const chunks = request.limit > 0 ? this.#sortedVersions(range) : this.#matchingVersions(range);
+    let returnedCount = 0;
+    const more = yield* takeUpTo(request.limit, chunks, (chunk) => {
+      returnedCount += chunk.length;
       return request.keysOnly ? chunk.map(withoutValue) : chunk;
     });
-    return { more, count: more || isFiltered(request) ? yield* this.#count(range) : returned };
+    return { more, count: more || isFiltered(request) ? yield* this.#count(range) : returnedCount };
   }
 
   /** Yields the key-values of the response. */
   *read(range: UnreadRange): Chunks<KeyValue> {
     const { limit, keysOnly, countOnly } = range.request;
     if (countOnly) return;
-    yield* upTo(limit, this.#ordered(range), (chunk) =>
+    yield* takeUpTo(limit, this.#sortedVersions(range), (chunk) =>
       keysOnly ? chunk.map(withoutValue) : withValues(this.store().view, chunk),
     );
   }
 
   /** The versions that pass the filters, in the order of the response. */
-  *#ordered(range: UnreadRange): Chunks<StoredVersion> {
+  *#sortedVersions(range: UnreadRange): Chunks<StoredVersion> {
     const sorting = sortingOf(range.request);
-    if (sorting === undefined) return yield* this.#passing(range);
-    const order: Comparator = (a, b) => sorting(a, b) || compareBytes(a.key, b.key);
+    if (sorting === undefined) return yield* this.#matchingVersions(range);
+    const compare: Comparator = (a, b) => sorting(a, b) || compareBytes(a.key, b.key);
     for (let after: KeyValue | undefined; ;) {
-      const { selected, isRest } = yield* this.#select(range, order, after);
-      for (let at = 0; at < selected.length;)
-        yield this.#chunkOf(() => {
-          const kv = selected[at++];
+      const { selected, isLastPass } = yield* this.#select(range, compare, after);
+      for (let index = 0; index < selected.length;)
+        yield this.#readChunk(() => {
+          const kv = selected[index++];
           if (kv === undefined) return undefined;
           return (
             range.interim?.find(({ key }) => equalBytes(key, kv.key)) ??
             versionAt(this.store().view, kv.key, kv.modRevision)
           );
         }).chunk;
-      if (isRest) return;
+      if (isLastPass) return;
       after = selected.at(-1);
     }
   }
 
-  /** Reads the whole range once, and selects the first key-values behind `after`: as many as fit into memory, and at least one. */
+  /** Reads the whole range once, and selects the first key-values that sort after `after`: as many as fit into memory, and at least one. */
   *#select(
     range: UnreadRange,
-    order: Comparator,
+    compare: Comparator,
     after: KeyValue | undefined,
-  ): Chunks<never, { readonly selected: readonly KeyValue[]; readonly isRest: boolean }> {
+  ): Chunks<never, { readonly selected: readonly KeyValue[]; readonly isLastPass: boolean }> {
     const { request } = range;
     const selected: KeyValue[] = [];
     let bytes = 0;
     let firstDropped: KeyValue | undefined;
     const { sortedBytes: bytesMax } = this.limits;
-    const wanted = request.limit > 0 ? request.limit + 1 : Infinity;
-    const candidatesMax = isLimitedFirst(request) ? wanted : Infinity;
-    const comparable = (chunk: readonly StoredVersion[]): KeyValue[] =>
+    const selectedMax = request.limit > 0 ? request.limit + 1 : Infinity;
+    const candidatesMax = isLimitedFirst(request) ? selectedMax : Infinity;
+    const toComparable = (chunk: readonly StoredVersion[]): KeyValue[] =>
       request.sortTarget === "value" ? withValues(this.store().view, chunk) : chunk.map(withoutValue);
-    for (const chunk of upTo(candidatesMax, this.#passing(range), comparable)) {
+    for (const chunk of takeUpTo(candidatesMax, this.#matchingVersions(range), toComparable)) {
       for (const kv of chunk) {
-        if (after !== undefined && order(kv, after) <= 0) continue;
-        if (firstDropped !== undefined && order(kv, firstDropped) > 0) continue;
+        if (after !== undefined && compare(kv, after) <= 0) continue;
+        if (firstDropped !== undefined && compare(kv, firstDropped) > 0) continue;
         selected.push(inOwnMemory(kv));
         bytes += OBJECT_BYTES + bytesOf(kv);
       }
-      if (bytes > bytesMax() || selected.length > 2 * wanted) {
-        selected.sort(order);
-        while (selected.length > 1 && (bytes > bytesMax() / 2 || selected.length > wanted)) {
+      if (bytes > bytesMax() || selected.length > 2 * selectedMax) {
+        selected.sort(compare);
+        while (selected.length > 1 && (bytes > bytesMax() / 2 || selected.length > selectedMax)) {
           firstDropped = selected.pop()!;
           bytes -= OBJECT_BYTES + bytesOf(firstDropped);
         }
       }
       yield [];
     }
-    return { selected: selected.sort(order), isRest: firstDropped === undefined };
+    return { selected: selected.sort(compare), isLastPass: firstDropped === undefined };
   }
 
-  *#passing(range: UnreadRange): Chunks<StoredVersion> {
-    for (const chunk of this.#visible(range)) yield chunk.filter((version) => passes(range.request, version));
+  *#matchingVersions(range: UnreadRange): Chunks<StoredVersion> {
+    for (const chunk of this.#visibleVersions(range)) yield chunk.filter((version) => passes(range.request, version));
   }
 
   /** All versions in key order: those of the revision, with the changes of the earlier operations on top. */
-  *#visible({ request, changed, interim }: UnreadRange): Chunks<StoredVersion> {
+  *#visibleVersions({ request, changed, interim }: UnreadRange): Chunks<StoredVersion> {
     const existing: readonly StoredVersion[] =
       interim ??
       changed
         .filter((keys) => isSingleKey(keys) && rangeContains(request, keys.key))
         .flatMap(({ key }) => versionAt(this.store().view, key, (request.revision + 1) as Revision) ?? []);
-    const put = existing.toSorted((a, b) => compareBytes(a.key, b.key));
-    for (const stored of this.#stored(request)) {
+    const pendingPuts = existing.toSorted((a, b) => compareBytes(a.key, b.key));
+    for (const stored of this.#storedVersions(request)) {
       let chunk: StoredVersion[] = [];
       for (const version of stored) {
         // Each put gets a chunk of its own, because its value may be large.
-        while (put.length > 0 && compareBytes(put[0]!.key, version.key) < 0) {
-          yield [...chunk, put.shift()!];
+        while (pendingPuts.length > 0 && compareBytes(pendingPuts[0]!.key, version.key) < 0) {
+          yield [...chunk, pendingPuts.shift()!];
           chunk = [];
         }
         if (!changed.some((keys) => rangeContains(keys, version.key))) chunk.push(version);
       }
       yield chunk;
     }
-    for (const version of put) yield [version];
+    for (const version of pendingPuts) yield [version];
   }
 
-  *#stored(request: RangeRequest): Chunks<StoredVersion> {
+  *#storedVersions(request: RangeRequest): Chunks<StoredVersion> {
     for (let key: Uint8Array | undefined = request.key; key !== undefined;) {
       const { view, revision } = this.store();
       const versions = openStoredVersions(view, { ...request, key }, request.revision, revision);
       let read;
       try {
-        read = this.#chunkOf(() => versions.next());
+        read = this.#readChunk(() => versions.next());
         key = read.isLast || isSingleKey(request) ? undefined : versions.nextKey;
       } finally {
         versions.close();
@@ -185,7 +189,7 @@ export class UnreadRanges {
     }
   }
 
-  #chunkOf(next: () => StoredVersion | undefined): {
+  #readChunk(next: () => StoredVersion | undefined): {
     readonly chunk: StoredVersion[];
     readonly isLast: boolean;
   } {
@@ -203,7 +207,7 @@ export class UnreadRanges {
     const { request, changed } = range;
     let count = 0;
     if (changed.length > 0) {
-      for (const { length } of this.#visible(range)) {
+      for (const { length } of this.#visibleVersions(range)) {
         count += length;
         yield [];
       }
@@ -213,7 +217,7 @@ export class UnreadRanges {
       const { view, revision } = this.store();
       const versions = openStoredVersions(view, { ...request, key }, request.revision, revision);
       try {
-        const counted = versions.countRest(COUNTED_ROWS);
+        const counted = versions.countRest(COUNT_STEP_ROWS);
         count += counted.count;
         key = counted.next;
       } finally {
@@ -225,16 +229,16 @@ export class UnreadRanges {
 }
 
 /** Converts the first `limit` versions, or all if the limit is not above 0. @returns True if there are more. */
-function* upTo<Version>(
+function* takeUpTo<Version>(
   limit: number,
   chunks: Chunks<StoredVersion>,
   convert: (chunk: readonly StoredVersion[]) => readonly Version[],
 ): Chunks<Version, boolean> {
-  let left = limit > 0 ? limit : Infinity;
+  let remaining = limit > 0 ? limit : Infinity;
   for (const chunk of chunks) {
-    yield convert(chunk.slice(0, left));
-    left -= chunk.length;
-    if (left < 0) return true;
+    yield convert(chunk.slice(0, remaining));
+    remaining -= chunk.length;
+    if (remaining < 0) return true;
   }
   return false;
 }

@@ -11,9 +11,9 @@ const READ_AHEAD_BYTES = 256 * 1024;
 
 /** Adds large values to versions, and reads many of them with one lookup. */
 export class VersionsWithValues implements Omit<Versions, "countRest"> {
-  #ahead: readonly KeyValue[] = [];
-  /** Index of the next version in `#ahead`. */
-  #at = 0;
+  #buffered: readonly KeyValue[] = [];
+  /** Index of the next version in `#buffered`. */
+  #index = 0;
 
   constructor(
     private readonly view: ReadView,
@@ -21,19 +21,19 @@ export class VersionsWithValues implements Omit<Versions, "countRest"> {
   ) {}
 
   next(): KeyValue | undefined {
-    if (this.#at === this.#ahead.length) {
+    if (this.#index === this.#buffered.length) {
       const version = this.versions.next();
       if (version === undefined) return undefined;
-      this.#ahead = withValues(this.view, this.#readAhead(version));
-      this.#at = 0;
+      this.#buffered = withValues(this.view, this.#readAhead(version));
+      this.#index = 0;
     }
-    return this.#ahead[this.#at++];
+    return this.#buffered[this.#index++];
   }
 
   get nextKey(): Uint8Array {
-    return this.#at === this.#ahead.length
+    return this.#index === this.#buffered.length
       ? this.versions.nextKey
-      : successorOf(this.#ahead[this.#at - 1]!.key);
+      : successorOf(this.#buffered[this.#index - 1]!.key);
   }
 
   get isCut(): boolean {
@@ -44,7 +44,7 @@ export class VersionsWithValues implements Omit<Versions, "countRest"> {
     this.versions.close();
   }
 
-  /** Returns the version alone if its value is there already. */
+  /** Collects `first` and the following versions whose large values one lookup will read. A version that has its value already ends the group. */
   #readAhead(first: StoredVersion): readonly StoredVersion[] {
     const versions = [first];
     let bytes = 0;

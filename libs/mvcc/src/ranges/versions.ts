@@ -28,16 +28,14 @@ export interface Versions {
   countRest(readMax?: number): KeyCount;
   /** The key from which another reader can continue. */
   readonly nextKey: Uint8Array;
-  /** True if `next` has ended early, because keys without a visible version have used up the budget. */
+  /** True if `next` has ended early, because skipping keys without a visible version has used up the budget. */
   readonly isCut?: boolean;
   close(): void;
 }
 
-/**
- * Rows counted on the open iterator. For more, a new iterator without values is faster, but it takes tens of microseconds to open.
- */
+/** How many rows are counted on the open iterator. For more, a new keys-only iterator is faster, but it takes tens of microseconds to open. */
 const COUNT_WITH_VALUES_MAX = 64;
-/** Up to this many rows that a range has read may be read again for its count. */
+/** How many rows that a range has already read may be read again for its count. */
 const RECOUNTED_MAX = 384;
 /** Rows of one key that are skipped one by one. A seek, which follows then, costs about as much. */
 const STEPS_BEFORE_SEEK = 8;
@@ -48,15 +46,15 @@ export function currentVersion(view: ReadView, key: Uint8Array): StoredVersion |
   return row === undefined ? undefined : versionInLatest(key, copyOf(row));
 }
 
-/** The version of a key that was visible at `at`. */
-export function versionAt(view: ReadView, key: Uint8Array, at: Revision): StoredVersion | undefined {
+/** Returns the version of a key that was visible at `revision`. */
+export function versionAt(view: ReadView, key: Uint8Array, revision: Revision): StoredVersion | undefined {
   const latest = view.get("latest", key);
-  if (latest !== undefined && modOfLatest(latest) <= at) return versionInLatest(key, copyOf(latest));
-  using rows = new VersionRows(view, historyKey(key, at), historyAfterPrefix(historyPrefix(key)), {
+  if (latest !== undefined && modOfLatest(latest) <= revision) return versionInLatest(key, copyOf(latest));
+  using rows = new VersionRows(view, historyKey(key, revision), historyAfterPrefix(historyPrefix(key)), {
     expect: 1,
   });
   const row = rows.next();
-  if (row === undefined || row.superseding <= at) return undefined;
+  if (row === undefined || row.superseding <= revision) return undefined;
   return versionInHistory(key, modOfHistoryKey(row.key), row.value);
 }
 
@@ -67,7 +65,7 @@ export class CurrentVersions implements Versions {
   readonly #to: Uint8Array | undefined;
   readonly #options: ScanOptions;
   /** The number of rows that were read, and the last of them. */
-  #passed = 0;
+  #rowsRead = 0;
   #last: Row | undefined;
   #rows: RowIterator | undefined;
 
@@ -83,35 +81,35 @@ export class CurrentVersions implements Versions {
     this.#rows ??= this.#view.scan("latest", this.#start, this.#to, this.#options);
     const row = this.#rows.next();
     if (row === undefined) return undefined;
-    this.#consumed(row);
+    this.#consume(row);
     return row.keyValue ?? versionInLatest(row.key, row.value);
   }
 
   countRest(readMax = Number.POSITIVE_INFINITY): KeyCount {
     let count = 0;
     if (this.#rows !== undefined) {
-      const withValues = Math.min(readMax, COUNT_WITH_VALUES_MAX);
-      for (; count < withValues; count += 1) {
-        if (!this.#consumed(this.#rows.next())) return { count, read: count, next: undefined };
+      const withValuesMax = Math.min(readMax, COUNT_WITH_VALUES_MAX);
+      for (; count < withValuesMax; count += 1) {
+        if (!this.#consume(this.#rows.next())) return { count, read: count, next: undefined };
       }
       if (count === readMax) return { count, read: count, next: this.nextKey };
       this.close();
     }
     const options = { readMax: readMax - count };
-    const rest = this.#countInView(options) ?? this.#countByScan(options.readMax);
-    return { ...rest, count: count + rest.count, read: count + rest.read };
+    const remainder = this.#countInView(options) ?? this.#countByScan(options.readMax);
+    return { ...remainder, count: count + remainder.count, read: count + remainder.read };
   }
 
   /**
-   * Counts with the view's remembered counts. A count that begins at a new key must read the keys near it. The first keys of a range may be
+   * Counts with the view's cached counts. A count that begins at a new key must read the keys near it. The first keys of a range may be
    * requested again and again while they change, as in a queue, but the start of the range stays the same. So the count begins at that
    * start, and not at the last key that was read.
    */
   #countInView(options: CountOptions): KeyCount | undefined {
-    if (this.#passed > 0 && this.#passed <= RECOUNTED_MAX) {
-      const whole = this.#view.countKeys?.(this.#start, this.#to, options);
-      if (whole === undefined) return undefined;
-      if (isBefore(this.nextKey, whole.next)) return { ...whole, count: whole.count - this.#passed };
+    if (this.#rowsRead > 0 && this.#rowsRead <= RECOUNTED_MAX) {
+      const fromStart = this.#view.countKeys?.(this.#start, this.#to, options);
+      if (fromStart === undefined) return undefined;
+      if (isBefore(this.nextKey, fromStart.next)) return { ...fromStart, count: fromStart.count - this.#rowsRead };
     }
     return this.#view.countKeys?.(this.nextKey, this.#to, options);
   }
@@ -119,7 +117,7 @@ export class CurrentVersions implements Versions {
   #countByScan(max: number): KeyCount {
     this.#rows = this.#view.scan("latest", this.nextKey, this.#to, { keysOnly: true });
     for (let count = 0; count < max; count += 1) {
-      if (!this.#consumed(this.#rows.next())) return { count, read: count, next: undefined };
+      if (!this.#consume(this.#rows.next())) return { count, read: count, next: undefined };
     }
     return { count: max, read: max, next: this.nextKey };
   }
@@ -128,10 +126,10 @@ export class CurrentVersions implements Versions {
     return this.#last === undefined ? this.#start : successorOf(this.#last.key);
   }
 
-  #consumed(row: Row | undefined): boolean {
+  #consume(row: Row | undefined): boolean {
     if (row === undefined) return false;
     this.#last = row;
-    this.#passed += 1;
+    this.#rowsRead += 1;
     return true;
   }
 
@@ -144,12 +142,12 @@ export class CurrentVersions implements Versions {
 /**
  * The versions visible at a past revision, merged from `latest` and `history`.
  *
- * At any kept revision a key has at most one visible version, in exactly one of the two columns. `latest` is opened first: a
+ * At any uncompacted revision a key has at most one visible version, in exactly one of the two columns. `latest` is opened first: a
  * version that is superseded in between then shows in the later view of `history`. So the applier needn't be locked.
  */
 export class PastVersions implements Versions {
   readonly #view: ReadView;
-  readonly #at: Revision;
+  readonly #revision: Revision;
   readonly #end: Uint8Array | undefined;
   readonly #latest: RowIterator;
   readonly #history: VersionRows;
@@ -161,16 +159,16 @@ export class PastVersions implements Versions {
   #last: Pick<Row, "key"> | undefined;
   isCut = false;
 
-  /** @param budget Pays for the keys that have no visible version. A prefix such as a queue may have any number of them. */
+  /** @param budget Is charged for each skipped key that has no visible version. A prefix such as a queue may have any number of them. */
   constructor(
     view: ReadView,
     range: KeyRange,
-    at: Revision,
+    revision: Revision,
     private readonly budget?: RangeBudget,
   ) {
     const end = upperEndOf(range);
     this.#view = view;
-    this.#at = at;
+    this.#revision = revision;
     this.#end = end;
     this.#first = range.key;
     this.#latest = view.scan("latest", range.key, end);
@@ -189,11 +187,17 @@ export class PastVersions implements Versions {
       const latest = this.#latestRow;
       const pastKey = this.#pastKey;
       if (latest === undefined && pastKey === undefined) return undefined;
-      const order = latest === undefined ? 1 : pastKey === undefined ? -1 : compareBytes(latest.key, pastKey);
+      let order: number;
+      if (latest === undefined) order = 1;
+      else if (pastKey === undefined) order = -1;
+      else order = compareBytes(latest.key, pastKey);
       const current = order <= 0 ? this.#takeLatest(latest!) : undefined;
-      const old = order >= 0 ? this.#leaveKey(current === undefined) : undefined;
-      const found = current ?? (old && versionInHistory(pastKey!, modOfHistoryKey(old.key), old.value));
-      if (found !== undefined) return (this.#last = found);
+      const old = order >= 0 ? this.#skipHistoryOfKey(current === undefined) : undefined;
+      const version = current ?? (old && versionInHistory(pastKey!, modOfHistoryKey(old.key), old.value));
+      if (version !== undefined) {
+        this.#last = version;
+        return version;
+      }
       if (this.budget === undefined) continue;
       this.#last = order <= 0 ? latest : { key: pastKey! };
       this.budget.rows -= 1;
@@ -203,7 +207,7 @@ export class PastVersions implements Versions {
   }
 
   countRest(readMax = Number.POSITIVE_INFINITY): KeyCount {
-    const counted = this.#view.countKeys?.(this.nextKey, this.#end, { at: this.#at, readMax });
+    const counted = this.#view.countKeys?.(this.nextKey, this.#end, { at: this.#revision, readMax });
     if (counted !== undefined) return counted;
     for (let count = 0; count < readMax; count += 1) {
       if (this.next() === undefined)
@@ -221,50 +225,54 @@ export class PastVersions implements Versions {
     this.#history[Symbol.dispose]();
   }
 
-  /** Passes a row of `latest`. @returns Its version, if that was visible at the revision. */
+  /**
+   * Advances past a row of `latest`.
+   *
+   * @returns Its version, if that was visible at the revision.
+   */
   #takeLatest(row: Row): StoredVersion | undefined {
     this.#latestRow = this.#latest.next();
     // A separate value is only in `history`.
     const version = row.keyValue ?? (isSeparate(row.value) ? undefined : versionInLatest(row.key, row.value));
-    return version !== undefined && version.modRevision <= this.#at ? version : undefined;
+    return version !== undefined && version.modRevision <= this.#revision ? version : undefined;
   }
 
-  /** Skips all rows of a key. If `wanted`, returns the version that was visible at the revision. */
-  #leaveKey(wanted: boolean): VersionRow | undefined {
+  /** Skips all `history` rows of the current key. If `needsVersion` is true, returns the row that was visible at the revision. */
+  #skipHistoryOfKey(needsVersion: boolean): VersionRow | undefined {
     const prefix = prefixOfHistoryKey(this.#historyRow!.key);
-    let found: VersionRow | undefined;
-    if (wanted) {
+    let visibleRow: VersionRow | undefined;
+    if (needsVersion) {
       // Rows are sorted newest first. So this is the newest version at or before the revision, unless it had already been
       // superseded.
       const candidate = this.#advance(
         prefix,
-        (row) => modOfHistoryKey(row.key) <= this.#at,
-        () => historyKeyOfPrefix(prefix, this.#at),
+        (row) => modOfHistoryKey(row.key) <= this.#revision,
+        () => historyKeyOfPrefix(prefix, this.#revision),
       );
-      if (candidate !== undefined && candidate.superseding > this.#at) found = candidate;
+      if (candidate !== undefined && candidate.superseding > this.#revision) visibleRow = candidate;
     }
-    this.#advance(prefix, never, () => historyAfterPrefix(prefix));
+    this.#advance(prefix, matchNothing, () => historyAfterPrefix(prefix));
     this.#pastKey = userKeyOf(this.#historyRow);
-    return found;
+    return visibleRow;
   }
 
-  /** The first row of the key, from the current one on, that is `enough`; `undefined` if there is none. */
+  /** Advances to the first row of the key, from the current one on, for which `isMatch` is true. Returns `undefined` if there is none. */
   #advance(
     prefix: Uint8Array,
-    enough: (row: Row) => boolean,
-    target: () => Uint8Array,
+    isMatch: (row: Row) => boolean,
+    seekTarget: () => Uint8Array,
   ): VersionRow | undefined {
     for (let steps = 0; ; steps += 1) {
       const row = this.#historyRow;
       if (row === undefined || !hasPrefix(row.key, prefix)) return undefined;
-      if (enough(row)) return row;
-      if (steps === STEPS_BEFORE_SEEK) this.#history.seek(target());
+      if (isMatch(row)) return row;
+      if (steps === STEPS_BEFORE_SEEK) this.#history.seek(seekTarget());
       this.#historyRow = this.#history.next();
     }
   }
 }
 
-const never = (): boolean => false;
+const matchNothing = (): boolean => false;
 
 function userKeyOf(row: Row | undefined): Uint8Array | undefined {
   return row && userKeyOfPrefix(prefixOfHistoryKey(row.key));

@@ -21,17 +21,17 @@ export class ByteWriter {
   /** A non-negative safe integer in 1 to 8 bytes, least significant seven bits first. */
   varint(value: number): void {
     this.#reserve(8);
-    let rest = value;
+    let remaining = value;
     // Bit operations work on 32 bits only, so larger numbers are divided first.
-    while (rest >= TWO_TO_31) {
-      this.#bytes[this.#length++] = (rest % 128) | 0x80;
-      rest = Math.floor(rest / 128);
+    while (remaining >= TWO_TO_31) {
+      this.#bytes[this.#length++] = (remaining % 128) | 0x80;
+      remaining = Math.floor(remaining / 128);
     }
-    while (rest >= 0x80) {
-      this.#bytes[this.#length++] = (rest & 0x7f) | 0x80;
-      rest >>>= 7;
+    while (remaining >= 0x80) {
+      this.#bytes[this.#length++] = (remaining & 0x7f) | 0x80;
+      remaining >>>= 7;
     }
-    this.#bytes[this.#length++] = rest;
+    this.#bytes[this.#length++] = remaining;
   }
 
   raw(bytes: Uint8Array): void {
@@ -51,8 +51,8 @@ export class ByteWriter {
     if (this.#bytes.length > keepBytesMax) this.#bytes = new Uint8Array(4096);
   }
 
-  #reserve(more: number): void {
-    const needed = this.#length + more;
+  #reserve(additionalBytes: number): void {
+    const needed = this.#length + additionalBytes;
     if (needed <= this.#bytes.length) return;
     const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));
     grown.set(this.#bytes.subarray(0, this.#length));
@@ -63,6 +63,6 @@ export class ByteWriter {
 /** The length of a varint. */
 export function varintBytes(value: number): number {
   let bytes = 1;
-  for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes += 1;
+  for (let remaining = value; remaining >= 0x80; remaining = Math.floor(remaining / 0x80)) bytes += 1;
   return bytes;
 }

@@ -17,30 +17,30 @@ import { NO_LEASE, type Event, type KeyValue, type Revision, type ValuePlace } f
  * `latest` and `history` refer to that row.
  *
  *    key    main revision of the first event (8 bytes, big endian); its sub revision (4 bytes) follows if not 0
- *    value  format (1 byte); in format 4 the `ValuePlace` of the superseded version (4 bytes each); then events, each:
+ *    value  format (1 byte); in format 4 the `ValueLocation` of the superseded version (4 bytes each); then events, each:
  *           flags, key length, key,
  *           [main - superseded revision]                       if it superseded a version
  *           [size of the row of history that it made]          if it made one
  *           a put also: [main - create revision] if older, version, [lease, 8 bytes] if any, value length, value
  *
- * Numbers are varints. Main revisions are not stored: an event with the flag FIRST is one revision after the event before it. So the
+ * Numbers are varints. Main revisions are not stored: an event with the flag FLAG_FIRST is one revision after the event before it. So the
  * bytes of an event don't depend on its row, and the effect hash can cover them.
  */
-const FORMAT = 2;
-/** The row has one event, and a version refers to its value. Compaction deletes such a row together with the version. */
+const PLAIN_FORMAT = 2;
+/** The format of a row with one event, to whose value a version refers. Compaction deletes such a row together with the version. */
 const VALUE_FORMAT = 3;
-/** The same, with the place of the superseded value. The place isn't part of the event, because members may differ in it. */
+/** Like `VALUE_FORMAT`, with the location of the superseded value. The location isn't part of the event, because it may differ between members. */
 const LINKED_FORMAT = 4;
-const FORMATS_READ: readonly (number | undefined)[] = [FORMAT, VALUE_FORMAT, LINKED_FORMAT];
-const LINKED_HEAD_BYTES = 9;
-export const HEAD_BYTES_MAX = LINKED_HEAD_BYTES;
+const READABLE_FORMATS: readonly (number | undefined)[] = [PLAIN_FORMAT, VALUE_FORMAT, LINKED_FORMAT];
+const LINKED_HEADER_BYTES = 9;
+export const HEAD_BYTES_MAX = LINKED_HEADER_BYTES;
 
-const DELETE = 1;
-const FIRST = 2;
-const SUPERSEDES = 4;
-const CREATES = 8;
-const LEASED = 16;
-const SIZED = 32;
+const FLAG_DELETE = 1;
+const FLAG_FIRST = 2;
+const FLAG_SUPERSEDES = 4;
+const FLAG_CREATES = 8;
+const FLAG_HAS_LEASE = 16;
+const FLAG_HAS_HISTORY_BYTES = 32;
 
 const leaseScratch = new Uint8Array(8);
 
@@ -48,7 +48,7 @@ export function encodeEvent(writer: ByteWriter, event: Event): void {
   const { kv, main } = event;
   if (event.kind === "delete") return encodeDelete(writer, kv.key, event);
   const created = kv.createRevision === main;
-  encodeStart(writer, (created ? CREATES : 0) | (kv.lease === NO_LEASE ? 0 : LEASED), kv.key, event);
+  encodeStart(writer, (created ? FLAG_CREATES : 0) | (kv.lease === NO_LEASE ? 0 : FLAG_HAS_LEASE), kv.key, event);
   if (!created) writer.varint(main - kv.createRevision);
   writer.varint(kv.version);
   if (kv.lease !== NO_LEASE) {
@@ -59,16 +59,16 @@ export function encodeEvent(writer: ByteWriter, event: Event): void {
   writer.raw(kv.value);
 }
 
-export function encodeDelete(writer: ByteWriter, key: Uint8Array, event: EventPlace): void {
-  encodeStart(writer, DELETE, key, event);
+export function encodeDelete(writer: ByteWriter, key: Uint8Array, event: EventMetadata): void {
+  encodeStart(writer, FLAG_DELETE, key, event);
 }
 
-type EventPlace = Omit<Event, "kind" | "kv">;
+type EventMetadata = Omit<Event, "kind" | "kv">;
 
-/** Size of a put's own row, key and value. The value is the end of the row. */
+/** Returns the size, key included, of the row that a put with a large value gets for itself. The value is the end of that row. */
 export function valueRowBytes(
   kv: KeyValue,
-  { main, sub, supersededRevision, historyBytes }: EventPlace,
+  { main, sub, supersededRevision, historyBytes }: EventMetadata,
   supersededValue: ValuePlace | undefined,
 ): number {
   let bytes =
@@ -82,12 +82,12 @@ export function valueRowBytes(
 }
 
 /** Writes the part that puts and deletes have in common. */
-function encodeStart(writer: ByteWriter, kindFlags: number, key: Uint8Array, event: EventPlace): void {
+function encodeStart(writer: ByteWriter, kindFlags: number, key: Uint8Array, event: EventMetadata): void {
   const { main, sub, supersededRevision, historyBytes } = event;
   let flags = kindFlags;
-  if (sub === 0) flags |= FIRST;
-  if (supersededRevision !== 0) flags |= SUPERSEDES;
-  if (historyBytes !== 0) flags |= SIZED;
+  if (sub === 0) flags |= FLAG_FIRST;
+  if (supersededRevision !== 0) flags |= FLAG_SUPERSEDES;
+  if (historyBytes !== 0) flags |= FLAG_HAS_HISTORY_BYTES;
   writer.byte(flags);
   writer.varint(key.length);
   writer.raw(key);
@@ -117,12 +117,14 @@ export function subOfEventRowKey(key: Uint8Array): number {
 
 /** The bytes of a row before its first event. */
 export function headBytesOf(supersededValue: ValuePlace | undefined): number {
-  return supersededValue === undefined ? 1 : LINKED_HEAD_BYTES;
+  return supersededValue === undefined ? 1 : LINKED_HEADER_BYTES;
 }
 
 /**
- * @param holdsValue A version refers to the value of the only event.
- * @param supersededValue Only for a row that holds a value.
+ * Writes the header of an event row.
+ *
+ * @param holdsValue True if a version refers to the value of the row's only event.
+ * @param supersededValue The location of the superseded value. Only a row that holds a value may have it.
  */
 export function writeHead(
   row: Uint8Array,
@@ -130,7 +132,7 @@ export function writeHead(
   supersededValue: ValuePlace | undefined,
 ): void {
   if (supersededValue === undefined) {
-    row[0] = holdsValue ? VALUE_FORMAT : FORMAT;
+    row[0] = holdsValue ? VALUE_FORMAT : PLAIN_FORMAT;
     return;
   }
   row[0] = LINKED_FORMAT;
@@ -140,7 +142,7 @@ export function writeHead(
 
 /** Makes a row from encoded events, with a copy of them. No version refers to it. */
 export function eventRow(events: Uint8Array): Uint8Array {
-  return concatBytes([Uint8Array.of(FORMAT), events]);
+  return concatBytes([Uint8Array.of(PLAIN_FORMAT), events]);
 }
 
 /** True if a version refers to the value of the only event. */
@@ -148,7 +150,7 @@ export function holdsValue(row: Uint8Array): boolean {
   return row[0] === VALUE_FORMAT || row[0] === LINKED_FORMAT;
 }
 
-/** Where the value is that the only event of the row has superseded; `undefined` if the row doesn't tell. */
+/** Returns the location of the value that the row's only event has superseded; `undefined` if the row doesn't record it. */
 export function supersededValueOf(row: Uint8Array): ValuePlace | undefined {
   return row[0] === LINKED_FORMAT ? { sub: readUint32(row, 1), rowBytes: readUint32(row, 5) } : undefined;
 }
@@ -156,14 +158,14 @@ export function supersededValueOf(row: Uint8Array): ValuePlace | undefined {
 /** All events of a row, in order. Keys and values are views into the row. */
 export function decodeEventRow(key: Uint8Array, row: Uint8Array): Event[] {
   const events: Event[] = [];
-  if (!FORMATS_READ.includes(row[0])) throw new EventFormatError(row[0]);
-  const reader = new ByteReader(row, row[0] === LINKED_FORMAT ? LINKED_HEAD_BYTES : 1);
+  if (!READABLE_FORMATS.includes(row[0])) throw new EventFormatError(row[0]);
+  const reader = new ByteReader(row, row[0] === LINKED_FORMAT ? LINKED_HEADER_BYTES : 1);
   let main = mainOfEventRowKey(key) as number;
   let sub = subOfEventRowKey(key);
   while (!reader.atEnd) {
     const flags = reader.byte();
     if (events.length > 0) {
-      if ((flags & FIRST) === 0) sub += 1;
+      if ((flags & FLAG_FIRST) === 0) sub += 1;
       else {
         main += 1;
         sub = 0;
@@ -176,13 +178,13 @@ export function decodeEventRow(key: Uint8Array, row: Uint8Array): Event[] {
 
 function decodeEvent(reader: ByteReader, flags: number, main: Revision, sub: number): Event {
   const key = reader.raw(reader.varint());
-  const supersededRevision = ((flags & SUPERSEDES) === 0 ? 0 : main - reader.varint()) as Revision;
-  const historyBytes = (flags & SIZED) === 0 ? 0 : reader.varint();
-  if ((flags & DELETE) !== 0)
+  const supersededRevision = ((flags & FLAG_SUPERSEDES) === 0 ? 0 : main - reader.varint()) as Revision;
+  const historyBytes = (flags & FLAG_HAS_HISTORY_BYTES) === 0 ? 0 : reader.varint();
+  if ((flags & FLAG_DELETE) !== 0)
     return { kind: "delete", main, sub, kv: tombstone(key, main), supersededRevision, historyBytes };
-  const createRevision = ((flags & CREATES) === 0 ? main - reader.varint() : main) as Revision;
+  const createRevision = ((flags & FLAG_CREATES) === 0 ? main - reader.varint() : main) as Revision;
   const version = reader.varint();
-  const lease = (flags & LEASED) === 0 ? NO_LEASE : readLease(reader.raw(8), 0);
+  const lease = (flags & FLAG_HAS_LEASE) === 0 ? NO_LEASE : readLease(reader.raw(8), 0);
   const value = reader.raw(reader.varint());
   const kv = { key, createRevision, modRevision: main, version, value, lease };
   return { kind: "put", main, sub, kv, supersededRevision, historyBytes };

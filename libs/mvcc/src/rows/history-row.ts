@@ -31,10 +31,10 @@ const TERMINATOR = 0x01;
 const REVISION_BYTES = 8;
 const TERMINATOR_BYTES = 2;
 
-const VERSION = 8;
-const LEASE = 16;
-const SUPERSEDING = 24;
-/** The same size as the header of a `latest` row, so that `historyRowOf` can copy the whole row. */
+const VERSION_OFFSET = 8;
+const LEASE_OFFSET = 16;
+const SUPERSEDING_OFFSET = 24;
+/** The same size as the header of a `latest` row, so that `toHistoryRow` can copy the whole row. */
 const HISTORY_HEADER_BYTES = LATEST_HEADER_BYTES;
 
 /** The common prefix of all rows of `key`. It sorts before them and after the rows of all smaller keys. */
@@ -78,10 +78,10 @@ export function userKeyOfPrefix(prefix: Uint8Array): Uint8Array {
   if (escaped.indexOf(0) === -1) return escaped;
   const key = new Uint8Array(escaped.length);
   let length = 0;
-  for (let at = 0; at < escaped.length; at += 1) {
-    const byte = escaped[at]!;
+  for (let offset = 0; offset < escaped.length; offset += 1) {
+    const byte = escaped[offset]!;
     key[length++] = byte;
-    if (byte === 0) at += 1;
+    if (byte === 0) offset += 1;
   }
   return key.subarray(0, length);
 }
@@ -92,8 +92,8 @@ export function historyRowOf(latest: Uint8Array, superseding: Revision, memory: 
   const row = memory.take(latest.length);
   // One copy of the whole row is faster than one for each part. Only version and lease move.
   row.set(latest);
-  for (let at = 0; at < SUPERSEDING - VERSION; at += 1) row[VERSION + at] = latest[VERSION_OF_LATEST + at]!;
-  writeUint64(row, SUPERSEDING, superseding);
+  for (let offset = 0; offset < SUPERSEDING_OFFSET - VERSION_OFFSET; offset += 1) row[VERSION_OFFSET + offset] = latest[VERSION_OF_LATEST + offset]!;
+  writeUint64(row, SUPERSEDING_OFFSET, superseding);
   return row;
 }
 
@@ -102,39 +102,39 @@ export function historyRowOf(latest: Uint8Array, superseding: Revision, memory: 
  * stored.
  */
 export function historyBytesOf(key: Uint8Array, valueBytes: number): number {
-  return escapedBytesOf(key) + TERMINATOR_BYTES + REVISION_BYTES + HISTORY_HEADER_BYTES + valueBytes;
+  return escapedLength(key) + TERMINATOR_BYTES + REVISION_BYTES + HISTORY_HEADER_BYTES + valueBytes;
 }
 
-/** 0 if the value is separate. Then the end row has the revision, and without an end row the version isn't superseded. */
+/** Returns the revision that superseded the version in a row of `history`. It is 0 if the value is separate. The end row then has the revision, and without an end row the version isn't superseded. */
 export function supersedingOf(row: Uint8Array): Revision {
-  return readUint64(row, SUPERSEDING) as Revision;
+  return readUint64(row, SUPERSEDING_OFFSET) as Revision;
 }
 
-/** A view into the row, not a copy. */
+/** Returns the inline value of a row of `history`, as a view and not a copy. */
 export function valueOfHistory(row: Uint8Array): Uint8Array {
   return row.length === HISTORY_HEADER_BYTES ? EMPTY_BYTES : row.subarray(HISTORY_HEADER_BYTES);
 }
 
-/** True if the value is in `event`. */
+/** True if this row of `history` has a reference to a value in `event`. */
 export function isReferringHistory(row: Uint8Array): boolean {
-  return row[VERSION] === IN_EVENT;
+  return row[VERSION_OFFSET] === IN_EVENT;
 }
 
-/** Everything except the value. */
+/** Decodes the create revision, version and lease of a row of `history`. */
 export function versionFieldsOfHistory(
   row: Uint8Array,
 ): Pick<KeyValue, "createRevision" | "version" | "lease"> {
   return {
     createRevision: readUint64(row, 0) as Revision,
-    version: readVersion(row, VERSION),
-    lease: readLease(row, LEASE),
+    version: readVersion(row, VERSION_OFFSET),
+    lease: readLease(row, LEASE_OFFSET),
   };
 }
 
-/** The escaped key with its terminator, followed by `spare` empty bytes. */
-function escapeInto(key: Uint8Array, spare: number, memory: Allocator): Uint8Array {
-  const escapedBytes = escapedBytesOf(key);
-  const row = memory.take(escapedBytes + TERMINATOR_BYTES + spare);
+/** The escaped key with its terminator, followed by `extraBytes` empty bytes. */
+function escapeInto(key: Uint8Array, extraBytes: number, memory: Allocator): Uint8Array {
+  const escapedBytes = escapedLength(key);
+  const row = memory.take(escapedBytes + TERMINATOR_BYTES + extraBytes);
   row[escapedBytes] = 0;
   row[escapedBytes + 1] = TERMINATOR;
   if (escapedBytes === key.length) {
@@ -149,8 +149,8 @@ function escapeInto(key: Uint8Array, spare: number, memory: Allocator): Uint8Arr
   return row;
 }
 
-function escapedBytesOf(key: Uint8Array): number {
+function escapedLength(key: Uint8Array): number {
   let bytes = key.length;
-  for (let at = 0; at < key.length; at += 1) if (key[at] === 0) bytes += 1;
+  for (let offset = 0; offset < key.length; offset += 1) if (key[offset] === 0) bytes += 1;
   return bytes;
 }

@@ -22,16 +22,16 @@ import { isSeparate, separateValueBytes } from "../migrations/separate-values";
  *    80    in the version's row of `history`: see `migrations/separate-values.ts`.
  */
 export const LATEST_HEADER_BYTES = 32;
-const MOD = 8;
+const MOD_REVISION_OFFSET = 8;
 export const VERSION_OF_LATEST = 16;
-const LEASE = 24;
+const LEASE_OFFSET = 24;
 export const IN_EVENT = 0x40;
 export const REFERENCE_BYTES = 12;
-const EVENT_ROW_SIZE = LATEST_HEADER_BYTES + 4;
-const SUB = LATEST_HEADER_BYTES + 8;
+const EVENT_ROW_SIZE_OFFSET = LATEST_HEADER_BYTES + 4;
+const SUB_REVISION_OFFSET = LATEST_HEADER_BYTES + 8;
 const TWO_TO_32 = 2 ** 32;
 
-/** What a row of `latest` or `history` holds in place of a value that is in `event`. */
+/** A pointer to a large value in `event`. A row of `latest` or `history` stores it in place of the value. */
 export interface EventReference {
   readonly valueBytes: number;
   /** Size of the event row, key and value. */
@@ -52,9 +52,9 @@ export function encodeLatest(
 ): Uint8Array {
   const row = memory.take(LATEST_HEADER_BYTES + value.length);
   writeUint64(row, 0, create);
-  writeUint64(row, MOD, mod);
+  writeUint64(row, MOD_REVISION_OFFSET, mod);
   writeUint64(row, VERSION_OF_LATEST, version);
-  writeLease(row, LEASE, lease);
+  writeLease(row, LEASE_OFFSET, lease);
   row.set(value, LATEST_HEADER_BYTES);
   return row;
 }
@@ -69,30 +69,30 @@ export function encodeReferringLatest(
   const row = encodeLatest(createRevision, modRevision, version, lease, NO_REFERENCE, memory);
   row[VERSION_OF_LATEST] = IN_EVENT;
   writeUint32(row, LATEST_HEADER_BYTES, valueBytes);
-  writeUint32(row, EVENT_ROW_SIZE, rowBytes);
-  writeUint32(row, SUB, sub);
+  writeUint32(row, EVENT_ROW_SIZE_OFFSET, rowBytes);
+  writeUint32(row, SUB_REVISION_OFFSET, sub);
   return row;
 }
 
 const NO_REFERENCE = new Uint8Array(REFERENCE_BYTES);
 
-/** True if the value is in `event`. */
+/** True if this row of `latest` has a reference to a value in `event`. */
 export function isReferring(row: Uint8Array): boolean {
   return row[VERSION_OF_LATEST] === IN_EVENT;
 }
 
-/** The reference of a row of `latest` or `history` whose value is in `event`. It has the same place in both. */
+/** Decodes the reference in a row of `latest` or `history` whose value is in `event`. It has the same offset in both. */
 export function referenceOf(row: Uint8Array): EventReference {
   return {
     valueBytes: readUint32(row, LATEST_HEADER_BYTES),
-    rowBytes: readUint32(row, EVENT_ROW_SIZE),
+    rowBytes: readUint32(row, EVENT_ROW_SIZE_OFFSET),
     sub: subOfLatest(row),
   };
 }
 
 /** The sub revision of the event that has the value. The row must refer to one. */
 export function subOfLatest(row: Uint8Array): number {
-  return readUint32(row, SUB);
+  return readUint32(row, SUB_REVISION_OFFSET);
 }
 
 /** Length of the value, also if it is large. */
@@ -106,33 +106,37 @@ export function liveBytesOf(key: Uint8Array, row: Uint8Array | undefined): numbe
   return row === undefined ? 0 : key.length + valueBytesOfLatest(row);
 }
 
-/** @param start Where the row begins, here and in the next functions. */
+/**
+ * Reads the create revision of a row of `latest`.
+ *
+ * @param start The offset at which the row begins, here and in the following functions.
+ */
 export function createOfLatest(row: Uint8Array, start = 0): Revision {
   return readUint64(row, start) as Revision;
 }
 
 export function modOfLatest(row: Uint8Array, start = 0): Revision {
-  return readUint64(row, start + MOD) as Revision;
+  return readUint64(row, start + MOD_REVISION_OFFSET) as Revision;
 }
 
 export function versionOfLatest(row: Uint8Array, start = 0): number {
   return readVersion(row, start + VERSION_OF_LATEST);
 }
 
-/** Reads a version field without its first byte. Versions are below 2^53, so that byte tells only where the value is. */
+/** Reads a version field without its first byte. Versions are below 2^53, so that byte is free to flag where the value is stored. */
 export function readVersion(row: Uint8Array, offset: number): number {
   const upper = readUint32(row, offset) & 0xff_ffff;
   const lower = readUint32(row, offset + 4);
   return upper === 0 ? lower : upper * TWO_TO_32 + lower;
 }
 
-/** Cheaper than `leaseOfLatest`. */
+/** True if the key has a lease. This is cheaper than `leaseOfLatest`, which creates a bigint. */
 export function isLeased(row: Uint8Array): boolean {
-  return readUint32(row, LEASE) !== 0 || readUint32(row, LEASE + 4) !== 0;
+  return readUint32(row, LEASE_OFFSET) !== 0 || readUint32(row, LEASE_OFFSET + 4) !== 0;
 }
 
 export function leaseOfLatest(row: Uint8Array, start = 0): LeaseId {
-  return readLease(row, start + LEASE);
+  return readLease(row, start + LEASE_OFFSET);
 }
 
 /** True if the value is in the row. */
@@ -140,7 +144,7 @@ export function isInline(row: Uint8Array, start = 0): boolean {
   return row[start + VERSION_OF_LATEST] === 0;
 }
 
-/** A view into the row, not a copy. The value must not be large. */
+/** Returns the inline value of a row of `latest`, as a view and not a copy. The value must not be large. */
 export function valueOfLatest(row: Uint8Array): Uint8Array {
   return row.length === LATEST_HEADER_BYTES ? EMPTY_BYTES : row.subarray(LATEST_HEADER_BYTES);
 }

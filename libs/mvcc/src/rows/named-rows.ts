@@ -6,22 +6,22 @@ import type { NamedRows, NamedScan, ReadView } from "../model/view";
  * for an array of bytes.
  */
 
-/** A part ends at this many bytes of keys and values. */
-const PART_BYTES_MAX = 512 * 1024;
+/** The most bytes of keys and values that one call reads. */
+const READ_BYTES_MAX = 512 * 1024;
 
-/** Reads the first rows of a range, from any view. */
+/** Reads the first rows of a range, with their keys as binary strings. It uses the view's fast path if there is one, and a scan otherwise. */
 export function readNamed<Column extends string>(
   view: ReadView<Column>,
   column: Column,
   scan: NamedScan,
 ): NamedRows {
-  const fast = view.readNamed?.(column, scan);
-  if (fast !== undefined) return fast;
+  const fastResult = view.readNamed?.(column, scan);
+  if (fastResult !== undefined) return fastResult;
   const { from, to, sharedBytes, keysOnly, rowsMax } = scan;
   const names: string[] = [];
   const values: Uint8Array[] = [];
   using rows = view.scan(column, from, to, { keysOnly });
-  for (let bytes = 0; names.length < rowsMax && bytes < PART_BYTES_MAX;) {
+  for (let bytes = 0; names.length < rowsMax && bytes < READ_BYTES_MAX;) {
     const row = rows.next();
     if (row === undefined) return { names, values, isLast: true };
     names.push(binaryString(sharedBytes === 0 ? row.key : row.key.subarray(sharedBytes)));
@@ -31,11 +31,11 @@ export function readNamed<Column extends string>(
   return { names, values, isLast: false };
 }
 
-/** The key with this name, after `prefix`. */
+/** Converts a binary string to the bytes of a key, with `prefix` in front. */
 export function keyOfName(name: string, memory: Allocator, prefix = EMPTY_BYTES): Uint8Array {
   const start = prefix.length;
   const key = memory.take(start + name.length);
   if (start > 0) key.set(prefix);
-  for (let at = 0; at < name.length; at += 1) key[start + at] = name.charCodeAt(at);
+  for (let index = 0; index < name.length; index += 1) key[start + index] = name.charCodeAt(index);
   return key;
 }

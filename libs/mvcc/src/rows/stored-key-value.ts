@@ -9,7 +9,7 @@ const VERSION_TAG = 0x20;
 const VALUE_TAG = 0x2a;
 const LEASE_TAG = 0x30;
 /** Maximum bytes of all tags, lengths and numbers. */
-const STORED_BYTES_BESIDE = 64;
+const OVERHEAD_BYTES_MAX = 64;
 
 /** Writes a key-value as etcd stores it: fields in order, without zero or empty ones. */
 export function writeStoredKeyValue(writer: ByteWriter, kv: KeyValue): void {
@@ -18,7 +18,7 @@ export function writeStoredKeyValue(writer: ByteWriter, kv: KeyValue): void {
   writeAfterValue(writer, kv);
 }
 
-/** Writes what comes before the bytes of the value, of which it needs only the length. */
+/** Writes the fields before the value's bytes, including the value's length. The value itself needn't have been read. */
 export function writeBeforeValue(writer: ByteWriter, kv: StoredVersion): void {
   writeBytes(writer, KEY_TAG, kv.key);
   writeNumber(writer, CREATE_REVISION_TAG, kv.createRevision);
@@ -30,9 +30,9 @@ export function writeBeforeValue(writer: ByteWriter, kv: StoredVersion): void {
 export function writeAfterValue(writer: ByteWriter, kv: StoredVersion): void {
   if (kv.lease === NO_LEASE) return;
   writer.byte(LEASE_TAG);
-  let rest = BigInt.asUintN(64, kv.lease);
-  for (; rest >= 0x80n; rest >>= 7n) writer.byte(Number(rest & 0x7fn) | 0x80);
-  writer.byte(Number(rest));
+  let remaining = BigInt.asUintN(64, kv.lease);
+  for (; remaining >= 0x80n; remaining >>= 7n) writer.byte(Number(remaining & 0x7fn) | 0x80);
+  writer.byte(Number(remaining));
 }
 
 /** Writes a delete as etcd stores it. */
@@ -42,7 +42,7 @@ export function writeTombstone(writer: ByteWriter, key: Uint8Array): void {
 
 /** A change as etcd stores it, in new memory. */
 export function storedChange({ kind, kv }: Pick<Event, "kind" | "kv">): Uint8Array {
-  const writer = new ByteWriter(kv.key.length + kv.value.length + STORED_BYTES_BESIDE);
+  const writer = new ByteWriter(kv.key.length + kv.value.length + OVERHEAD_BYTES_MAX);
   if (kind === "delete") writeTombstone(writer, kv.key);
   else writeStoredKeyValue(writer, kv);
   return writer.view(0, writer.length);

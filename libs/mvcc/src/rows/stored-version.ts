@@ -33,9 +33,9 @@ class ValueInEvent extends UnreadValue {
     return "event";
   }
 
-  /** Made only when needed, because most values are cached or not wanted. */
+  /** The key of the value's row. It is computed on demand, because most values are cached or not needed. */
   get rowKey(): Uint8Array {
-    return eventRowKey(this.main, this.sub, ROW_KEYS);
+    return eventRowKey(this.main, this.sub, ROW_KEY_ARENA);
   }
 }
 
@@ -51,10 +51,10 @@ class ValueInHistory extends UnreadValue {
   }
 }
 
-/** The engine would have to move a small array of its own out of the heap first. */
-const ROW_KEYS = new ByteArena();
+/** The arena for row keys. A small array of its own would be on the JavaScript heap, and the engine would first have to move it out. */
+const ROW_KEY_ARENA = new ByteArena();
 
-/** The version in a row of `latest`. The result refers to `key` and `row`, so copy a row of the engine first. */
+/** Decodes the version in a row of `latest`. The result has views into `key` and `row`, so copy a row of the engine first. */
 export function versionInLatest(key: Uint8Array, row: Uint8Array): StoredVersion {
   const modRevision = modOfLatest(row);
   return {
@@ -62,16 +62,22 @@ export function versionInLatest(key: Uint8Array, row: Uint8Array): StoredVersion
     createRevision: createOfLatest(row),
     modRevision,
     version: versionOfLatest(row),
-    value: isReferring(row)
-      ? valueInEvent(modRevision, row)
-      : isSeparate(row)
-        ? new ValueInHistory(historyKey(key, modRevision), valueBytesOfLatest(row))
-        : valueOfLatest(row),
+    value: valueOrReferenceOfLatest(key, modRevision, row),
     lease: leaseOfLatest(row),
   };
 }
 
-/** The version in a row of `history`. The result refers to `key` and `row`. */
+function valueOrReferenceOfLatest(
+  key: Uint8Array,
+  modRevision: Revision,
+  row: Uint8Array,
+): Uint8Array | UnreadValue {
+  if (isReferring(row)) return valueInEvent(modRevision, row);
+  if (isSeparate(row)) return new ValueInHistory(historyKey(key, modRevision), valueBytesOfLatest(row));
+  return valueOfLatest(row);
+}
+
+/** Decodes the version in a row of `history`. The result has views into `key` and `row`. */
 export function versionInHistory(key: Uint8Array, modRevision: Revision, row: Uint8Array): StoredVersion {
   const value = isReferringHistory(row) ? valueInEvent(modRevision, row) : valueOfHistory(row);
   const { createRevision, version, lease } = versionFieldsOfHistory(row);
@@ -83,80 +89,77 @@ function valueInEvent(modRevision: Revision, row: Uint8Array): UnreadValue {
   return new ValueInEvent(modRevision, sub, valueBytes);
 }
 
-function isRead(version: StoredVersion): version is KeyValue {
+function hasLoadedValue(version: StoredVersion): version is KeyValue {
   return version instanceof PackedKeyValue || version.value instanceof Uint8Array;
 }
 
 /** The version with its value, which is read now if it is large. */
 export function withValue(view: ReadView, version: StoredVersion): KeyValue {
-  return isRead(version) ? version : withValues(view, [version])[0]!;
+  return hasLoadedValue(version) ? version : withValues(view, [version])[0]!;
 }
 
 /** {@link withValue} for many versions with few lookups. All values are in memory at once. */
 export function withValues(view: ReadView, versions: readonly StoredVersion[]): KeyValue[] {
-  const read = versions.slice();
+  const results = versions.slice();
   let missing: number[] = [];
   let missingBytes = 0;
-  for (let at = 0; at < read.length; at += 1) {
-    const version = read[at]!;
+  for (let index = 0; index < results.length; index += 1) {
+    const version = results[index]!;
     if (!isReferringVersion(version)) continue;
     const cached = version.value.column === "event" ? view.values?.find(version) : undefined;
     if (cached !== undefined) {
-      read[at] = keyValueOf(version, cached);
+      results[index] = toKeyValue(version, cached);
       continue;
     }
-    missing.push(at);
+    missing.push(index);
     missingBytes += version.value.length;
     if (missingBytes < LOOKUP_BYTES) continue;
-    lookUp(view, read, missing);
+    loadValues(view, results, missing);
     missing = [];
     missingBytes = 0;
   }
-  if (missing.length > 0) lookUp(view, read, missing);
-  return read as KeyValue[];
+  if (missing.length > 0) loadValues(view, results, missing);
+  return results as KeyValue[];
 }
 
-/** Replaces the versions at these places by their key-values. */
-function lookUp(view: ReadView, versions: StoredVersion[], places: readonly number[]): void {
+/** Reads the large values of the versions at these indexes, and replaces those versions by complete key-values. */
+function loadValues(view: ReadView, versions: StoredVersion[], indexes: readonly number[]): void {
   for (const column of ["event", "history"] as const) {
-    const inColumn = places.filter((at) => isUnreadIn(column, versions[at]!));
+    const inColumn = indexes.filter((index) => isUnreadIn(column, versions[index]!));
     if (inColumn.length === 0) continue;
-    const unread = inColumn.map((at) => versions[at] as ReferringVersion);
+    const unread = inColumn.map((index) => versions[index] as ReferringVersion);
     const rows = view.getMany(
       column,
       unread.map(({ value }) => value.rowKey),
     );
-    const values = unread.map(({ value }, at) => {
-      const row = rows[at];
+    const values = unread.map(({ value }, index) => {
+      const row = rows[index];
       invariant(row !== undefined && row.length > value.length, "a large value is in its row");
       return row.subarray(row.length - value.length);
     });
     if (column === "event") view.values?.offer(unread, values);
     const isLasting = view.hasLastingValues === true;
-    for (const [at, version] of unread.entries())
-      versions[inColumn[at]!] = keyValueOf(version, isLasting ? values[at]! : copyOf(values[at]!));
+    for (const [index, version] of unread.entries())
+      versions[inColumn[index]!] = toKeyValue(version, isLasting ? values[index]! : copyOf(values[index]!));
   }
 }
 
 function isReferringVersion(version: StoredVersion): version is ReferringVersion {
-  return !isRead(version);
+  return !hasLoadedValue(version);
 }
 
 function isUnreadIn(column: UnreadValue["column"], version: StoredVersion): boolean {
   return isReferringVersion(version) && version.value.column === column;
 }
 
-function keyValueOf(
+function toKeyValue(
   { key, createRevision, modRevision, version, lease }: StoredVersion,
   value: Uint8Array,
 ): KeyValue {
   return { key, createRevision, modRevision, version, value, lease };
 }
 
-/**
- * For a reader that keeps few of the versions that it scans. A scanned row shares its memory with its neighbours, and would keep them all
- * alive.
- */
+/** Copies a version's key and value into memory of their own. Use it if only a few of the scanned versions are retained: a scanned row shares its memory with its neighbours, and would keep them all alive. */
 export function inOwnMemory<Version extends StoredVersion>(version: Version): Version {
   if (version instanceof PackedKeyValue) return version;
   const { key, value } = version;
@@ -167,7 +170,7 @@ export function inOwnMemory<Version extends StoredVersion>(version: Version): Ve
   };
 }
 
-/** For requests of keys only. */
+/** Returns the version with an empty value, for keys-only requests. */
 export function withoutValue(version: StoredVersion): KeyValue {
-  return version instanceof PackedKeyValue ? version.withoutValue() : keyValueOf(version, EMPTY_BYTES);
+  return version instanceof PackedKeyValue ? version.withoutValue() : toKeyValue(version, EMPTY_BYTES);
 }

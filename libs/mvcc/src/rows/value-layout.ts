@@ -1,10 +1,10 @@
 /** Where a store keeps the values that are written from now on. Rows of other layouts stay readable. */
 export interface ValueLayout {
-  /** Longer values are large: they are only in the row of their event, to which the row of `latest` refers. */
+  /** The longest value that is stored inline. Longer values are *large*: they are stored only in the row of their event, to which the row of `latest` refers. */
   readonly inlineBytesMax: number;
-  /** The same for all versions of a key but the first. */
+  /** The same limit for every version of a key except the first. */
   readonly updatedInlineBytesMax: number;
-  /** The row of a large value tells where the superseded value is, which spares compaction a lookup. */
+  /** If true, the row of a large value records where the superseded value is, which saves compaction a lookup. */
   readonly linksValues: boolean;
 }
 

@@ -9,14 +9,14 @@ export const NOT_SUPERSEDED = Number.POSITIVE_INFINITY as Revision;
 
 /** A version in `history`. */
 export interface VersionRow extends Row {
-  /** {@link NOT_SUPERSEDED} if the version is also in `latest` because its value is separate. */
+  /** The revision that superseded the version. It is {@link NOT_SUPERSEDED} if the version is still current, and is in `history` only because its value is separate. */
   readonly superseding: Revision;
 }
 
 /** The versions in `history`, each combined with its end row. */
 export class VersionRows implements Disposable {
   readonly #rows: RowIterator;
-  #ahead: Row | undefined;
+  #lookahead: Row | undefined;
 
   constructor(view: ReadView, from: Uint8Array, to: Uint8Array | undefined, options: ScanOptions = {}) {
     this.#rows = view.scan("history", from, to, options);
@@ -24,20 +24,20 @@ export class VersionRows implements Disposable {
 
   next(): VersionRow | undefined {
     for (;;) {
-      const row = this.#ahead ?? this.#rows.next();
-      this.#ahead = undefined;
+      const row = this.#lookahead ?? this.#rows.next();
+      this.#lookahead = undefined;
       if (row === undefined) return undefined;
       if (isEndRowKey(row.key)) continue; // the end row of a version before the seek target
       const superseding = supersedingOf(row.value);
       if (superseding !== 0) return { key: row.key, value: row.value, superseding };
-      this.#ahead = this.#rows.next();
+      this.#lookahead = this.#rows.next();
       return { key: row.key, value: row.value, superseding: this.#takeEnd() };
     }
   }
 
   seek(key: Uint8Array): void {
-    if (this.#ahead !== undefined && compareBytes(this.#ahead.key, key) >= 0) return;
-    this.#ahead = undefined;
+    if (this.#lookahead !== undefined && compareBytes(this.#lookahead.key, key) >= 0) return;
+    this.#lookahead = undefined;
     this.#rows.seek(key);
   }
 
@@ -45,11 +45,11 @@ export class VersionRows implements Disposable {
     this.#rows[Symbol.dispose]();
   }
 
-  /** The end row of a version comes directly after it. */
+  /** Consumes the end row that directly follows a version, if there is one, and returns its superseding revision. */
   #takeEnd(): Revision {
-    const end = this.#ahead;
+    const end = this.#lookahead;
     if (end === undefined || !isEndRowKey(end.key)) return NOT_SUPERSEDED;
-    this.#ahead = undefined;
+    this.#lookahead = undefined;
     return supersedingOfEnd(end.value);
   }
 }

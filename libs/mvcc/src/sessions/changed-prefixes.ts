@@ -1,10 +1,10 @@
 import { maxOf } from "@quorate/base";
 
-/** Together they take at most 64 KiB. One byte has only 256 values, so a prefix never becomes empty. */
+/** The limits for the number and the length of the prefixes, which together take at most 64 KiB. One byte has only 256 values, so a prefix never becomes empty. */
 const PREFIXES_MAX = 256;
 const PREFIX_BYTES_MAX = 256;
 
-/** Returns a few prefixes, as long as possible, so that each of the keys, which are binary strings, starts with one of them. */
+/** Returns a few prefixes, as long as possible, that cover all the given keys. Keys and prefixes are binary strings. */
 export function changedPrefixes(changed: readonly string[]): string[] {
   let length = PREFIX_BYTES_MAX;
   let prefixes = new Set<string>();
@@ -16,12 +16,12 @@ export function changedPrefixes(changed: readonly string[]): string[] {
     prefixes.add(last);
     while (prefixes.size > PREFIXES_MAX) {
       length = maxOf(Array.from(prefixes, (prefix) => prefix.length)) - 1;
-      prefixes = cut(prefixes, length);
+      prefixes = truncateAll(prefixes, length);
     }
   }
   return [...prefixes];
 }
 
-function cut(prefixes: ReadonlySet<string>, length: number): Set<string> {
+function truncateAll(prefixes: ReadonlySet<string>, length: number): Set<string> {
   return new Set(Array.from(prefixes, (prefix) => prefix.slice(0, length)));
 }

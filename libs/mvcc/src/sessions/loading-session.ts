@@ -41,11 +41,15 @@ export class LoadingSession {
     this.#overlay.entries.prefetch(keys);
   }
 
-  /** Loads the next change by revision. Its bytes are kept until `flush`. @returns The version that it ends. */
+  /**
+   * Loads the next change in revision order. Its bytes are retained until `flush`.
+   *
+   * @returns The version that the change supersedes.
+   */
   load(change: LoadedChange): KeyValue | undefined {
     const { kind, main, sub, kv } = change;
     const entry = this.#overlay.entries.of(kv.key);
-    const ended = entry.row && withValue(this.#overlay, versionInLatest(entry.key, entry.row));
+    const superseded = entry.row && withValue(this.#overlay, versionInLatest(entry.key, entry.row));
     if (kind === "delete") this.#overlay.changes.delete(entry, main);
     else this.#overlay.changes.put(entry, kv, sub);
     const { supersededRevision, historyBytes } = entry;
@@ -53,7 +57,7 @@ export class LoadingSession {
     if (main < this.#compactRevision && supersededRevision === 0 && !entry.holdsValue)
       this.#recorder.dropValue(main, entry.droppedSub);
     else this.#recorder.append({ ...change, supersededRevision, historyBytes }, entry);
-    return ended;
+    return superseded;
   }
 
   /** Writes the rest into the batch. The session must not be used afterwards. @returns By how many bytes the store grows. */
@@ -63,10 +67,9 @@ export class LoadingSession {
 }
 
 /**
- * Removes the current version of a key without an event. This is for a key that etcd has deleted, if a compaction took the delete away
- * before it was loaded. No revision from that compaction on has the version.
+ * Removes the current version of a key without an event. This is for a key that etcd has deleted, if a compaction removed the tombstone before it was loaded. The version is not visible at any revision from that compaction on.
  *
- * @param compaction That of this store.
+ * @param compaction The progress of this store's compaction.
  * @returns The version, and the freed bytes; `undefined` if the key doesn't exist.
  */
 export function forgetKey(
@@ -83,17 +86,17 @@ export function forgetKey(
   batch.del("latest", key);
   if (!(version.value instanceof UnreadValue)) return { kv, freedBytes };
   const { column, rowKey } = version.value;
-  const holder = view.get(column, rowKey)!;
-  // The event may name an earlier version that compaction has still to delete. Then it becomes an ordinary row, which goes with that.
+  const valueRow = view.get(column, rowKey)!;
+  // The event may refer to an earlier version that compaction has yet to delete. So the row becomes a plain event row, which that compaction then deletes.
   if (column === "event" && compareBytes(rowKey, compaction.row) >= 0) {
     const writer = new ByteWriter();
-    encodeEvent(writer, decodeEventRow(rowKey, holder)[0]!);
-    const ordinary = eventRow(writer.view(0, writer.length));
-    batch.put(column, rowKey, ordinary);
-    freedBytes += holder.length - ordinary.length;
+    encodeEvent(writer, decodeEventRow(rowKey, valueRow)[0]!);
+    const plainRow = eventRow(writer.view(0, writer.length));
+    batch.put(column, rowKey, plainRow);
+    freedBytes += valueRow.length - plainRow.length;
   } else {
     batch.del(column, rowKey);
-    freedBytes += rowKey.length + holder.length;
+    freedBytes += rowKey.length + valueRow.length;
   }
   return { kv, freedBytes };
 }

@@ -12,7 +12,7 @@ export class ReplayMismatchError extends Error {
 }
 
 /**
- * Repeats the changes of another store, so that `latest`, `history` and `event` get the same contents. An event holds everything
+ * Replays the changes of another store, so that `latest`, `history` and `event` get the same contents. An event holds everything
  * except the version that it supersedes, which must be in this store. Each event is checked against it.
  *
  * Nothing is written before `flush`, which must come between two main revisions.
@@ -46,7 +46,7 @@ export class ReplaySession {
   }
 
   /**
-   * Repeats the next change. Its bytes are kept until `flush`.
+   * Replays the next change. Its bytes are kept until `flush`.
    *
    * @throws {ReplayMismatchError} The change is not the next one.
    */

@@ -36,12 +36,12 @@ export function rollbackTo(
     const undone = events.filter(({ main }) => main > target);
     if (undone.length === 0) continue;
     const { key } = row;
-    const kept = events.slice(0, events.length - undone.length);
+    const retained = events.slice(0, events.length - undone.length);
     write((batch) => {
       undoEvents(view, batch, undone, target);
       batch.del("event", key);
       const recorder = new EventRecorder({ rowBytesMax: Number.POSITIVE_INFINITY });
-      for (const event of kept) recorder.append(event);
+      for (const event of retained) recorder.append(event);
       recorder.flush(batch);
     });
   }
@@ -50,7 +50,7 @@ export function rollbackTo(
 function undoEvents(view: ReadView, batch: WriteBatch, events: readonly Event[], target: Revision): void {
   const restored = new Set<string>();
   for (const { kv, supersededRevision, main } of events) {
-    // Exists only if the value is separate.
+    // The version has such a row only if its value is separate.
     batch.del("history", historyKey(kv.key, main));
     const key = historyKey(kv.key, supersededRevision);
     if (supersededRevision > target) {
@@ -72,13 +72,13 @@ function undoEvents(view: ReadView, batch: WriteBatch, events: readonly Event[],
     const row = view.get("history", key);
     if (row === undefined) throw new ReplayMismatchError(`the version before change ${main} is missing`);
     const isSeparate = supersedingOf(row) === 0;
-    batch.put("latest", kv.key, latestRowOf(supersededRevision, row, isSeparate));
+    batch.put("latest", kv.key, toLatestRow(supersededRevision, row, isSeparate));
     batch.del("history", isSeparate ? endRowKey(key) : key);
   }
 }
 
 /** Makes the `latest` row of a version from its `history` row. */
-function latestRowOf(modRevision: Revision, row: Uint8Array, isSeparate: boolean): Uint8Array {
+function toLatestRow(modRevision: Revision, row: Uint8Array, isSeparate: boolean): Uint8Array {
   const fields = { modRevision, ...versionFieldsOfHistory(row) };
   if (isReferringHistory(row)) return encodeReferringLatest(fields, referenceOf(row), OWN_MEMORY);
   const { createRevision, version, lease } = fields;

@@ -43,36 +43,34 @@ import type { ReadView, Row, WriteBatch } from "../model/view";
 
 /** Records which keys are attached to each lease. MVCC stores the lease of a key, but not the keys of a lease. */
 export interface LeaseAttachments {
-  /** The lease of `key` changed. Either one may be `NO_LEASE`. The key is valid only during the call. */
+  /** Is called when the lease of `key` changes. Either lease may be `NO_LEASE`. The key is valid only during the call. */
   moved(key: Uint8Array, from: LeaseId, to: LeaseId): void;
 }
 
-/** Counts the bytes of keys and their current values. */
+/** A listener that accounts for the bytes of keys and their current values. */
 export interface KeySizes {
   /**
-   * Called for each put and each deleted key. The key is valid only during the call.
+   * Is called for each put and each deleted key. The key is valid only during the call.
    *
-   * @param before The bytes of the key and its value; 0 if the key doesn't exist. So is `after`.
-   * @param at The revisions before the command.
+   * @param before The bytes of the key and its value before the change; 0 if the key didn't exist.
+   * @param after The same after the change.
+   * @param revisions The store's revisions before the command.
    */
-  resized(key: Uint8Array, before: number, after: number, at: StoreRevisions): void;
+  resized(key: Uint8Array, before: number, after: number, revisions: StoreRevisions): void;
 }
 
 const NO_ATTACHMENTS: LeaseAttachments = { moved: () => undefined };
 
 /** Memory for the previous key-values of large deletions. */
-const PREVIOUS = new ByteArena();
+const PREV_KV_ARENA = new ByteArena();
 
 export interface WriteSessionDependencies {
   readonly view: ReadView;
   readonly recorder: EventRecorder;
   readonly attachments?: LeaseAttachments;
-  /**
-   * Lets large deletions write their rows into the batch of `flush` at once. That is faster and needs less memory. Default: nothing is
-   * written before `flush`.
-   */
+  /** Enables bulk deletions, which write their rows straight into the batch of `flush`. That is faster and needs less memory. By default nothing is written before `flush`. */
   readonly early?: EarlyWrites;
-  /** Default: all changes stay in memory until `flush`. */
+  /** Enables writing in steps. By default all changes stay in memory until `flush`. */
   readonly steps?: WriteSteps | undefined;
 }
 
@@ -112,21 +110,21 @@ export class WriteSession implements TxnStore, StoreRevisions {
   readonly #attachments: LeaseAttachments;
   readonly #events: Event[] = [];
   readonly #supersededRows: (Uint8Array | undefined)[] = [];
-  /** Deletes that have no object in `#events`, because there are too many. */
-  #earlyDeletes = 0;
+  /** The number of keys that were deleted in bulk. Their events have no objects in `#events`. */
+  #bulkDeletes = 0;
   /** The rows of all events, if `#events` lacks some. */
   readonly #eventRows: Row[] = [];
   #revision: Revision;
   #compactRevision: Revision;
-  #changes = 0;
-  /** Hears of the changes from now on. */
+  #nextSub = 0;
+  /** Is notified of each change from now on. */
   sizes: KeySizes | undefined;
   /** The values that puts with `ignore_value` have written again. They collect here until the owner of the session unsets this field. */
   keptValues: KeptValue[] | undefined;
   /** The memory of the changes since the last step, without their events. */
   #changedBytes = 0;
-  /** What is left in memory of the steps that were written. */
-  #written: { readonly counts: ChangeCounts; readonly prefixes: readonly string[] } | undefined;
+  /** A summary of the steps that are already written. */
+  #writtenSteps: { readonly counts: ChangeCounts; readonly prefixes: readonly string[] } | undefined;
   #txn: RunningTxn | undefined;
 
   constructor(
@@ -155,16 +153,16 @@ export class WriteSession implements TxnStore, StoreRevisions {
   }
 
   get visibleRevision(): Revision {
-    return this.#changes > 0 ? this.#nextRevision : this.#revision;
+    return this.#nextSub > 0 ? this.#nextRevision : this.#revision;
   }
 
   get changesKeyTwice(): boolean {
-    return this.#txn !== undefined && this.#changes > 0 && this.#txn.keysChangedTwice.length > 0;
+    return this.#txn !== undefined && this.#nextSub > 0 && this.#txn.keysChangedTwice.length > 0;
   }
 
   /** True if a step was written. The events are only in the store then. */
   get hasSteps(): boolean {
-    return this.#written !== undefined;
+    return this.#writtenSteps !== undefined;
   }
 
   /** The memory of the changes that are not written yet. */
@@ -172,25 +170,25 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return this.#changedBytes + this.#recorder.length;
   }
 
-  /** All changes, ordered by (main, sub). Those of a large deletion are known only after `flush`, and decoded at each call. */
+  /** All events, ordered by (main, sub). After a bulk deletion they are available only after `flush`, and are decoded at each call. */
   get events(): readonly Event[] {
     invariant(!this.hasSteps, "the events of a batch in steps are read from the store");
-    if (this.#earlyDeletes === 0) return this.#events;
+    if (this.#bulkDeletes === 0) return this.#events;
     return this.#eventRows.flatMap(({ key, value }) => decodeEventRow(key, value));
   }
 
-  /** For each of `events`: the row of `latest` that it superseded. Empty after a large deletion. */
+  /** For each of `events`, the row of `latest` that it superseded. The array is empty after a bulk deletion. */
   get supersededRows(): readonly (Uint8Array | undefined)[] {
-    return this.#earlyDeletes === 0 ? this.#supersededRows : [];
+    return this.#bulkDeletes === 0 ? this.#supersededRows : [];
   }
 
   get counts(): ChangeCounts {
-    let { puts, deletes } = this.#written?.counts ?? { puts: 0, deletes: 0 };
+    let { puts, deletes } = this.#writtenSteps?.counts ?? { puts: 0, deletes: 0 };
     for (const { kind } of this.#events) {
       if (kind === "put") puts += 1;
       else deletes += 1;
     }
-    return { puts, deletes: deletes + this.#earlyDeletes };
+    return { puts, deletes: deletes + this.#bulkDeletes };
   }
 
   /** What the commands have cost so far. */
@@ -204,7 +202,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return this.#overlay.changes.latestRows;
   }
 
-  /** The other changes of `latest`: the keys that large deletions have removed. */
+  /** The changes of `latest` that `changedRows` lacks: the keys that were deleted in bulk. */
   get removedSpans(): readonly RemovedSpan[] {
     return this.#overlay.entries.removed.spans;
   }
@@ -213,7 +211,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
   get changedPrefixes(): readonly string[] {
     const names = this.changedRows.map(({ key }) => binaryString(key));
     for (const span of this.removedSpans) pushAll(names, span.names);
-    pushAll(names, this.#written?.prefixes ?? []);
+    pushAll(names, this.#writtenSteps?.prefixes ?? []);
     return changedPrefixes(names);
   }
 
@@ -229,12 +227,12 @@ export class WriteSession implements TxnStore, StoreRevisions {
 
   begin(): void {
     this.#txn = undefined;
-    this.#changes = 0;
+    this.#nextSub = 0;
   }
 
   end(): void {
     this.#revision = this.visibleRevision;
-    this.#changes = 0;
+    this.#nextSub = 0;
   }
 
   /** Must be called before the first change of a transaction. */
@@ -242,25 +240,28 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#txn = new RunningTxn(request, path);
   }
 
-  /** The request must have passed `checkPut`. */
+  /** Puts a key. The request must have passed `checkPut`. */
   put(request: PutRequest): PutResponse {
-    this.#makeRoom();
+    this.#writeStepIfDue();
     const main = this.#nextRevision;
     const entry = this.#overlay.entries.of(request.key);
-    const old = entry.row;
-    const create = old === undefined ? main : createOfLatest(old);
-    const version = old === undefined ? 1 : versionOfLatest(old) + 1;
-    const oldLease = old === undefined ? NO_LEASE : leaseOfLatest(old);
-    const lease = old !== undefined && request.ignoreLease ? oldLease : request.lease;
-    const asksForOld = request.prevKv || request.ignoreValue;
-    const oldKv = old !== undefined && asksForOld ? this.#keyValue(entry.key, old) : undefined;
+    const oldRow = entry.row;
+    const createRevision = oldRow === undefined ? main : createOfLatest(oldRow);
+    const version = oldRow === undefined ? 1 : versionOfLatest(oldRow) + 1;
+    const oldLease = oldRow === undefined ? NO_LEASE : leaseOfLatest(oldRow);
+    const lease = oldRow !== undefined && request.ignoreLease ? oldLease : request.lease;
+    const needsOldValue = request.prevKv || request.ignoreValue;
+    const oldKv = oldRow !== undefined && needsOldValue ? this.#keyValue(entry.key, oldRow) : undefined;
     const value = oldKv !== undefined && request.ignoreValue ? oldKv.value : request.value;
-    if (request.ignoreValue) (this.keptValues ??= []).push({ key: entry.key, bytes: value.length });
+    if (request.ignoreValue) {
+      this.keptValues ??= [];
+      this.keptValues.push({ key: entry.key, bytes: value.length });
+    }
 
-    const kv = { key: entry.key, createRevision: create, modRevision: main, version, value, lease };
-    kv.value = this.#overlay.changes.put(entry, kv, this.#changes);
+    const kv = { key: entry.key, createRevision, modRevision: main, version, value, lease };
+    kv.value = this.#overlay.changes.put(entry, kv, this.#nextSub);
     if (lease !== oldLease) this.#attachments.moved(entry.key, oldLease, lease);
-    this.sizes?.resized(entry.key, liveBytesOf(entry.key, old), entry.key.length + value.length, this);
+    this.sizes?.resized(entry.key, liveBytesOf(entry.key, oldRow), entry.key.length + value.length, this);
     this.#record("put", entry, kv);
     if (this.#txn !== undefined) this.#txn.puts += 1;
     const prevKv = request.prevKv ? oldKv : undefined;
@@ -268,7 +269,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
   }
 
   deleteRange(request: DeleteRangeRequest): DeleteRangeResponse {
-    this.#makeRoom();
+    this.#writeStepIfDue();
     const previous: StoredVersion[] = [];
     let deleted = 0;
     const remove = (entry: LatestEntry): void => {
@@ -282,14 +283,14 @@ export class WriteSession implements TxnStore, StoreRevisions {
     };
     if (isSingleKey(request)) remove(this.#overlay.entries.of(request.key));
     else if (!isEmptyRange(request)) {
-      const stored = (key: Uint8Array, row: Uint8Array): void => {
-        if (request.prevKv) previous.push(versionInLatest(PREVIOUS.copy(key), PREVIOUS.copy(row)));
-        this.#deletedEarly(key, row);
+      const onBulkDeleted = (key: Uint8Array, row: Uint8Array): void => {
+        if (request.prevKv) previous.push(versionInLatest(PREV_KV_ARENA.copy(key), PREV_KV_ARENA.copy(row)));
+        this.#recordBulkDelete(key, row);
         deleted += 1;
       };
-      const deletion = this.#deletion(remove, stored);
+      const deletion = this.#deletion(remove, onBulkDeleted);
       for (let from: Uint8Array | undefined = request.key; from !== undefined;) {
-        this.#makeRoom();
+        this.#writeStepIfDue();
         from = this.#overlay.deletions.deleteRange(
           from,
           upperEndOf(request),
@@ -301,18 +302,18 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return { revision: this.visibleRevision, deleted, prevKvs: withValues(this.#overlay, previous) };
   }
 
-  /** Deletes the keys with these binary strings, which are in order. Ignores missing ones. */
+  /** Deletes keys, given as sorted binary strings. Missing keys are ignored. */
   deleteKeys(names: readonly string[]): void {
-    this.#makeRoom();
+    this.#writeStepIfDue();
     const remove = (entry: LatestEntry): void => {
       if (entry.row !== undefined) this.#delete(entry, entry.row);
     };
-    const stored = (key: Uint8Array, row: Uint8Array): void => this.#deletedEarly(key, row);
-    this.#overlay.deletions.deleteKeys(names, this.#deletion(remove, stored));
+    const onBulkDeleted = (key: Uint8Array, row: Uint8Array): void => this.#recordBulkDelete(key, row);
+    this.#overlay.deletions.deleteKeys(names, this.#deletion(remove, onBulkDeleted));
   }
 
-  #deletion(entry: Deletion["entry"], stored: Deletion["stored"]): Deletion {
-    return { main: this.#nextRevision, entry, stored };
+  #deletion(onEntry: Deletion["entry"], onBulkDeleted: Deletion["stored"]): Deletion {
+    return { main: this.#nextRevision, entry: onEntry, stored: onBulkDeleted };
   }
 
   /** Logical compaction: reads below `revision` fail from now on. `compactEvents` deletes the rows later. */
@@ -320,15 +321,16 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#compactRevision = revision;
   }
 
-  /** Goes on at a later revision, between two commands. All earlier ones count as compacted, so no watcher can pass the gap. */
+  /** Advances to a later revision, between two commands. All earlier revisions count as compacted, so no watcher can cross the gap. */
   jumpTo(revision: Revision): void {
-    this.#revision = this.#compactRevision = revision;
+    this.#compactRevision = revision;
+    this.#revision = revision;
   }
 
   /** Puts every change into `batch`. @returns By how many bytes the store grows; may be negative. */
   flush(batch: WriteBatch): number {
     const growth = this.#overlay.flush(batch);
-    if (this.#earlyDeletes === 0 || this.hasSteps) return growth + this.#recorder.flush(batch);
+    if (this.#bulkDeletes === 0 || this.hasSteps) return growth + this.#recorder.flush(batch);
     const put = (column: "event", key: Uint8Array, value: Uint8Array): void => {
       this.#eventRows.push({ key: copyOf(key), value: copyOf(value) });
       batch.put(column, key, value);
@@ -342,19 +344,21 @@ export class WriteSession implements TxnStore, StoreRevisions {
   }
 
   /** Writes the changes so far if they fill a step, and goes on with an empty overlay. */
-  #makeRoom(): void {
+  #writeStepIfDue(): void {
     if (!this.#isStepDue) return;
-    const { steps, view, early } = this.dependencies;
+    const { steps, view, early: bulkDelete } = this.dependencies;
     const { cost } = this;
     const { layout } = this.#overlay.changes;
     const unfinished = this.#unfinishedEntries();
-    this.#written = { counts: this.counts, prefixes: this.changedPrefixes };
+    this.#writtenSteps = { counts: this.counts, prefixes: this.changedPrefixes };
     steps!.write();
-    this.#overlay = new OverlayView(view, early, cost);
+    this.#overlay = new OverlayView(view, bulkDelete, cost);
     this.#overlay.changes.layout = layout;
     for (const entry of unfinished) this.#overlay.entries.continueWith(entry);
-    this.#events.length = this.#supersededRows.length = 0;
-    this.#earlyDeletes = this.#changedBytes = 0;
+    this.#events.length = 0;
+    this.#supersededRows.length = 0;
+    this.#bulkDeletes = 0;
+    this.#changedBytes = 0;
   }
 
   /**
@@ -391,24 +395,24 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#record("delete", entry, tombstone(entry.key, main));
   }
 
-  /** Records the deletion of a row of the store that the overlay has written already. */
-  #deletedEarly(key: Uint8Array, row: Uint8Array): void {
+  /** Records the event of a stored row that the overlay has already deleted in bulk. */
+  #recordBulkDelete(key: Uint8Array, row: Uint8Array): void {
     const supersededRevision = modOfLatest(row);
     const historyBytes = historyBytesOf(key, valueBytesOfLatest(row));
-    const place = { main: this.#nextRevision, sub: this.#changes, supersededRevision, historyBytes };
+    const metadata = { main: this.#nextRevision, sub: this.#nextSub, supersededRevision, historyBytes };
     if (isLeased(row)) this.#attachments.moved(key, leaseOfLatest(row), NO_LEASE);
     this.sizes?.resized(key, liveBytesOf(key, row), 0, this);
-    this.#recorder.appendDelete(key, place);
+    this.#recorder.appendDelete(key, metadata);
     this.#changedBytes += CHANGE_BYTES + key.length + row.length;
-    this.#earlyDeletes += 1;
-    this.#changes += 1;
+    this.#bulkDeletes += 1;
+    this.#nextSub += 1;
   }
 
   #record(kind: Event["kind"], entry: LatestEntry, kv: KeyValue): void {
     const event: Event = {
       kind,
       main: this.#nextRevision,
-      sub: this.#changes,
+      sub: this.#nextSub,
       kv,
       supersededRevision: entry.supersededRevision,
       historyBytes: entry.historyBytes,
@@ -417,6 +421,6 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#supersededRows.push(entry.supersededRow);
     this.#recorder.append(event, entry);
     this.#changedBytes += CHANGE_BYTES + entry.key.length + (entry.supersededRow?.length ?? 0);
-    this.#changes += 1;
+    this.#nextSub += 1;
   }
 }

@@ -5,6 +5,7 @@ import { operationsOf, type TxnPath } from "./txn";
 import type { KeyRange, RangeRequest, Revision, TxnRequest } from "../model/types";
 import type { ReadView } from "../model/view";
 
+/** The store and the limits against which the size of a command's response is checked. */
 export interface AnswerLimits {
   readonly view: ReadView;
   /** The newest revision in `view`. */
@@ -20,13 +21,13 @@ export interface AnswerLimits {
 }
 
 /** True if a response with all key-values in `keys` would be too large. */
-export function isDeletionTooLarge(measure: AnswerLimits, keys: KeyRange): boolean {
-  return isTooLarge(measure, [{ keys }], 0);
+export function isDeletionTooLarge(limits: AnswerLimits, keys: KeyRange): boolean {
+  return isTooLarge(limits, [{ keys }], 0);
 }
 
 /** True if the response to a transaction along `path` would be too large. */
-export function isTxnTooLarge(measure: AnswerLimits, txn: TxnRequest, path: TxnPath): boolean {
-  const returned: Returned[] = [];
+export function isTxnTooLarge(limits: AnswerLimits, txn: TxnRequest, path: TxnPath): boolean {
+  const returned: ReturnedRange[] = [];
   let putBytes = 0;
   for (const op of operationsOf(txn, path)) {
     if (op.kind === "put") {
@@ -38,52 +39,52 @@ export function isTxnTooLarge(measure: AnswerLimits, txn: TxnRequest, path: TxnP
       returned.push({ keys: op.request, range: op.request });
   }
   // Any operation may return all that the transaction puts.
-  return isTooLarge(measure, returned, putBytes * returned.length);
+  return isTooLarge(limits, returned, putBytes * returned.length);
 }
 
 /** The key-values that one operation returns. */
-interface Returned {
+interface ReturnedRange {
   readonly keys: KeyRange;
   readonly range?: RangeRequest;
 }
 
-function isTooLarge(measure: AnswerLimits, returned: readonly Returned[], putBytes: number): boolean {
-  const { storedBytes, keyValueBytesMax, answerBytesMax } = measure;
+function isTooLarge(limits: AnswerLimits, returned: readonly ReturnedRange[], putBytes: number): boolean {
+  const { storedBytes, keyValueBytesMax, answerBytesMax } = limits;
   // A row has 32 bytes besides key and value, so a response never needs more than twice the size of the store.
-  const all = 2 * storedBytes;
-  let atMost = putBytes;
-  for (const { keys } of returned) atMost += isSingleKey(keys) ? Math.min(all, keyValueBytesMax) : all;
-  if (atMost <= answerBytesMax) return false;
-  let left = answerBytesMax - putBytes;
-  for (const each of returned) {
-    left -= bytesOf(measure, each, left);
-    if (left < 0) return true;
+  const wholeStoreBytes = 2 * storedBytes;
+  let upperBoundBytes = putBytes;
+  for (const { keys } of returned) upperBoundBytes += isSingleKey(keys) ? Math.min(wholeStoreBytes, keyValueBytesMax) : wholeStoreBytes;
+  if (upperBoundBytes <= answerBytesMax) return false;
+  let bytesLeft = answerBytesMax - putBytes;
+  for (const returnedRange of returned) {
+    bytesLeft -= measureReturnedBytes(limits, returnedRange, bytesLeft);
+    if (bytesLeft < 0) return true;
   }
   return false;
 }
 
-/** Adds up the size of the key-values, and stops once it exceeds `enough`. */
-function bytesOf({ view, revision }: AnswerLimits, { keys, range }: Returned, enough: number): number {
+/** Adds up the size of the key-values, and stops once it exceeds `bytesMax`. */
+function measureReturnedBytes({ view, revision }: AnswerLimits, { keys, range }: ReturnedRange, bytesMax: number): number {
   const limit = range !== undefined && range.limit > 0 ? range.limit : Number.MAX_SAFE_INTEGER;
-  const at = range !== undefined && range.revision > 0 ? range.revision : revision;
-  const isCut = range === undefined || (range.sortOrder === "none" && !isFiltered(range));
-  const versions = openStoredVersions(view, keys, at, revision, isCut ? limit : undefined);
+  const readRevision = range !== undefined && range.revision > 0 ? range.revision : revision;
+  const stopsAtLimit = range === undefined || (range.sortOrder === "none" && !isFiltered(range));
+  const versions = openStoredVersions(view, keys, readRevision, revision, stopsAtLimit ? limit : undefined);
   try {
     let bytes = 0;
     let largest = 0;
     let count = 0;
     // A sorted range may return any of them, so each counts like the largest.
-    const returned = (): number => Math.min(bytes, limit * largest);
-    while (returned() <= enough && !(isCut && count === limit)) {
-      const found = versions.next();
-      if (found === undefined) break;
-      if (range !== undefined && !passes(range, found)) continue;
-      const size = sizeOf(found, range?.keysOnly === true);
+    const returnedBytes = (): number => Math.min(bytes, limit * largest);
+    while (returnedBytes() <= bytesMax && !(stopsAtLimit && count === limit)) {
+      const version = versions.next();
+      if (version === undefined) break;
+      if (range !== undefined && !passes(range, version)) continue;
+      const size = sizeOf(version, range?.keysOnly === true);
       bytes += size;
       largest = Math.max(largest, size);
       count += 1;
     }
-    return returned();
+    return returnedBytes();
   } finally {
     versions.close();
   }

@@ -15,25 +15,25 @@ export interface LeaseTable {
   has(id: LeaseId): boolean;
 }
 
-/** Reads see `revision` and can go back to `compactRevision`. */
+/** The store's current revision, and the compact revision, which is the oldest that reads can request. */
 export interface StoreRevisions {
   readonly revision: Revision;
   readonly compactRevision: Revision;
 }
 
 /** Checks the revision of a range outside a transaction. 0 and negative numbers mean the current revision. */
-export function checkRange(request: RangeRequest, at: StoreRevisions): MvccError | undefined {
-  return request.revision <= 0 ? undefined : checkRevision(request.revision, at);
+export function checkRange(request: RangeRequest, revisions: StoreRevisions): MvccError | undefined {
+  return request.revision <= 0 ? undefined : checkRevision(request.revision, revisions);
 }
 
 /** Checks the revision of a range inside a transaction. As in etcd, only 0 means the current revision there. */
-export function checkRangeOfTxn(request: RangeRequest, at: StoreRevisions): MvccError | undefined {
-  return request.revision === 0 ? undefined : checkRevision(request.revision, at);
+export function checkRangeOfTxn(request: RangeRequest, revisions: StoreRevisions): MvccError | undefined {
+  return request.revision === 0 ? undefined : checkRevision(request.revision, revisions);
 }
 
 /** Checks a put outside a transaction. */
 export function checkPut(view: ReadView, request: PutRequest, leases: LeaseTable): MvccError | undefined {
-  return checkLease(request, leases) ?? checkKept(view, request, []);
+  return checkLease(request, leases) ?? checkKeyExists(view, request, []);
 }
 
 /**
@@ -47,7 +47,7 @@ export function checkPutOfTxn(
   leases: LeaseTable,
   deletedBefore: readonly KeyRange[],
 ): MvccError | undefined {
-  return checkKept(view, request, deletedBefore) ?? checkLease(request, leases);
+  return checkKeyExists(view, request, deletedBefore) ?? checkLease(request, leases);
 }
 
 function checkLease(request: PutRequest, leases: LeaseTable): MvccError | undefined {
@@ -55,8 +55,8 @@ function checkLease(request: PutRequest, leases: LeaseTable): MvccError | undefi
   return exists ? undefined : { code: "lease-not-found" };
 }
 
-/** A put that keeps the value or lease needs an existing key. */
-function checkKept(
+/** Checks that the key exists, if the put uses `ignore_value` or `ignore_lease`. */
+function checkKeyExists(
   view: ReadView,
   request: PutRequest,
   deletedBefore: readonly KeyRange[],
@@ -68,25 +68,25 @@ function checkKept(
 }
 
 /** Checks whether the store can be hashed up to `revision`. As in etcd, 0 and negative numbers are allowed. */
-export function checkHash(revision: Revision, at: StoreRevisions): MvccError | undefined {
-  return revision <= 0 ? undefined : checkRevision(revision, at);
+export function checkHash(revision: Revision, revisions: StoreRevisions): MvccError | undefined {
+  return revision <= 0 ? undefined : checkRevision(revision, revisions);
 }
 
 /** Checks whether the store can be compacted at `revision`, which must be above the last compaction and not in the future. */
-export function checkCompact(revision: Revision, at: StoreRevisions): MvccError | undefined {
-  if (revision <= at.compactRevision) return compacted(revision, at);
-  return revision > at.revision ? future(revision, at) : undefined;
+export function checkCompact(revision: Revision, revisions: StoreRevisions): MvccError | undefined {
+  if (revision <= revisions.compactRevision) return compactedError(revision, revisions);
+  return revision > revisions.revision ? futureRevisionError(revision, revisions) : undefined;
 }
 
-function checkRevision(requested: Revision, at: StoreRevisions): MvccError | undefined {
-  if (requested > at.revision) return future(requested, at);
-  return requested < at.compactRevision ? compacted(requested, at) : undefined;
+function checkRevision(requested: Revision, revisions: StoreRevisions): MvccError | undefined {
+  if (requested > revisions.revision) return futureRevisionError(requested, revisions);
+  return requested < revisions.compactRevision ? compactedError(requested, revisions) : undefined;
 }
 
-function compacted(requested: Revision, at: StoreRevisions): MvccError {
-  return { code: "compacted", requested, compacted: at.compactRevision };
+function compactedError(requested: Revision, revisions: StoreRevisions): MvccError {
+  return { code: "compacted", requested, compacted: revisions.compactRevision };
 }
 
-function future(requested: Revision, at: StoreRevisions): MvccError {
-  return { code: "future-revision", requested, current: at.revision };
+function futureRevisionError(requested: Revision, revisions: StoreRevisions): MvccError {
+  return { code: "future-revision", requested, current: revisions.revision };
 }

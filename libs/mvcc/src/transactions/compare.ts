@@ -4,9 +4,9 @@ import type { Compare, Revision, StoredVersion } from "../model/types";
 import type { ReadView } from "../model/view";
 
 /** True if the compare holds for every key of its range. A range without keys counts as one missing key. */
-export function holds(view: ReadView, compare: Compare, current: Revision): boolean {
+export function holds(view: ReadView, compare: Compare, currentRevision: Revision): boolean {
   const wantsValues = compare.target.kind === "value";
-  const versions = openVersions(view, compare, current, current, wantsValues);
+  const versions = openVersions(view, compare, currentRevision, currentRevision, wantsValues);
   try {
     let version = versions.next();
     if (version === undefined) return holdsForMissing(compare);
@@ -17,36 +17,44 @@ export function holds(view: ReadView, compare: Compare, current: Revision): bool
   }
 }
 
-/** The value must have been read if it is compared. */
+/** Evaluates a compare against one version. If it compares the value, that must have been read. */
 export function holdsFor(compare: Compare, kv: StoredVersion): boolean {
   const { target } = compare;
   switch (target.kind) {
     case "version":
-      return resultIs(compare, kv.version - target.operand);
+      return matchesOperator(compare, kv.version - target.operand);
     case "create":
-      return resultIs(compare, kv.createRevision - target.operand);
+      return matchesOperator(compare, kv.createRevision - target.operand);
     case "mod":
-      return resultIs(compare, kv.modRevision - target.operand);
+      return matchesOperator(compare, kv.modRevision - target.operand);
     case "lease":
-      return resultIs(compare, kv.lease < target.operand ? -1 : kv.lease > target.operand ? 1 : 0);
+      return matchesOperator(compare, compareLeaseIds(kv.lease, target.operand));
     case "value":
-      return resultIs(compare, compareBytes(kv.value as Uint8Array, target.operand));
+      return matchesOperator(compare, compareBytes(kv.value as Uint8Array, target.operand));
     default:
       return assertNever(target);
   }
 }
 
-/** The numbers of a missing key are 0. It has no value, so every compare of its value fails, also "not equal". */
+/** Evaluates a compare against a missing key. Its revisions, version and lease count as 0. It has no value, so every compare of its value fails, even "not equal". */
 export function holdsForMissing(compare: Compare): boolean {
   const { target } = compare;
   if (target.kind === "value") return false;
-  if (target.kind === "lease")
-    return resultIs(compare, target.operand > 0n ? -1 : target.operand < 0n ? 1 : 0);
-  return resultIs(compare, 0 - target.operand);
+  if (target.kind === "lease") return matchesOperator(compare, compareLeaseIds(0n, target.operand));
+  return matchesOperator(compare, 0 - target.operand);
 }
 
-/** @param order Compares the stored with the given operand: negative, zero or positive. */
-function resultIs(compare: Compare, order: number): boolean {
+function compareLeaseIds(stored: bigint, operand: bigint): number {
+  if (stored < operand) return -1;
+  return stored > operand ? 1 : 0;
+}
+
+/**
+ * True if the result of a comparison satisfies the compare's operator.
+ *
+ * @param order The stored value compared with the operand: negative, zero or positive.
+ */
+function matchesOperator(compare: Compare, order: number): boolean {
   switch (compare.result) {
     case "equal":
       return order === 0;

@@ -32,9 +32,9 @@ export interface TxnStore {
 
 const UNSET = 0 as Revision;
 
-/** Runs the operations of one command whose response somebody waits for. Key-values that exceed the room are left unread. */
+/** Runs the operations of one command whose response a client waits for. Key-values that exceed the response budget are left unread. */
 export class Operations {
-  readonly #before: Revision;
+  readonly #startRevision: Revision;
   readonly #changed: KeyRange[] = [];
   #interim: Map<KeyRange, StoredVersion> | undefined;
 
@@ -42,13 +42,13 @@ export class Operations {
     private readonly store: TxnStore,
     private readonly room: AnswerRoom,
   ) {
-    this.#before = store.visibleRevision;
+    this.#startRevision = store.visibleRevision;
     room.beginCommand();
   }
 
   range(request: RangeRequest): RangeResponse {
     const { view, visibleRevision: revision } = this.store;
-    const unread = this.#unreadOf(request);
+    const unread = this.#deferIfOverBudget(request);
     return unread === undefined
       ? range(view, request, revision)
       : { revision, kvs: [], more: false, count: 0, unread };
@@ -67,27 +67,31 @@ export class Operations {
     return { ...this.store.deleteRange(withoutPrevKv(request)), unread };
   }
 
-  /** @returns The previous key-values, if they are wanted and must be left unread. */
+  /**
+   * Records the keys that a put or delete is about to change.
+   *
+   * @returns The previous key-values as an unread range, if they are requested and exceed the budget.
+   */
   #beforeChange(keys: KeyRange, wantsPrevious: boolean): UnreadRange | undefined {
-    const unread = wantsPrevious ? this.#unreadOf(requestForAll(keys)) : undefined;
+    const unread = wantsPrevious ? this.#deferIfOverBudget(requestForAll(keys)) : undefined;
     this.#changed.push(keys);
     return unread;
   }
 
-  #unreadOf(request: RangeRequest): UnreadRange | undefined {
+  #deferIfOverBudget(request: RangeRequest): UnreadRange | undefined {
     const { store } = this;
     if (this.room.takes(store.view, request, store.visibleRevision)) return undefined;
     if (request.revision > 0) return { request, changed: [] };
-    const changed = store.visibleRevision === this.#before ? [] : [...this.#changed];
-    const unread = { request: { ...request, revision: this.#before }, changed };
-    return store.changesKeyTwice === true ? { ...unread, interim: this.#interimIn(request) } : unread;
+    const changed = store.visibleRevision === this.#startRevision ? [] : [...this.#changed];
+    const unread = { request: { ...request, revision: this.#startRevision }, changed };
+    return store.changesKeyTwice === true ? { ...unread, interim: this.#interimVersions(request) } : unread;
   }
 
   /** The versions that the command has put in a range so far. All ranges share one copy of each. */
-  #interimIn(keys: KeyRange): StoredVersion[] {
+  #interimVersions(keys: KeyRange): StoredVersion[] {
     const { view } = this.store;
     const copies = (this.#interim ??= new Map<KeyRange, StoredVersion>());
-    const found = new Map<string, StoredVersion>();
+    const versionsByKey = new Map<string, StoredVersion>();
     for (const change of this.#changed) {
       const version =
         isSingleKey(change) && rangeContains(keys, change.key) ? currentVersion(view, change.key) : undefined;
@@ -95,9 +99,9 @@ export class Operations {
       // Compaction keeps the event row until this response is sent. But the second change of the key removes a value in `history`.
       const isInEvent = version.value instanceof UnreadValue && version.value.column === "event";
       if (!copies.has(change)) copies.set(change, isInEvent ? version : withValue(view, version));
-      found.set(binaryString(change.key), copies.get(change)!);
+      versionsByKey.set(binaryString(change.key), copies.get(change)!);
     }
-    return [...found.values()];
+    return [...versionsByKey.values()];
   }
 }
 

@@ -26,7 +26,7 @@ export interface ReadTxnSource {
   readonly view: ReadView;
   /** Returns the revisions of the view, which may rise between two steps. */
   readonly revisions: () => StoreRevisions;
-  /** Once the response has so many bytes, its further ranges are left unread. */
+  /** The size limit of the response. Once it is reached, the remaining ranges are left unread. */
   readonly answerBytesMax: number;
 }
 
@@ -40,10 +40,10 @@ const SEEK_ROWS = 8;
 
 /** True if a read-only transaction names a range of keys, so that it may read any number of rows. */
 export function readsRanges({ compare, success, failure }: TxnRequest): boolean {
-  return !compare.every(isSingleKey) || success.some(isOfRange) || failure.some(isOfRange);
+  return !compare.every(isSingleKey) || success.some(isMultiKeyRange) || failure.some(isMultiKeyRange);
 }
 
-function isOfRange(op: RequestOp): boolean {
+function isMultiKeyRange(op: RequestOp): boolean {
   return op.kind === "range" && !isSingleKey(op.request);
 }
 
@@ -52,7 +52,7 @@ export class ReadTxn implements Disposable {
   #steps = this.#run();
   #budget: RangeBudget = { bytes: 0, rows: 0 };
   /** The oldest revision that the steps read. */
-  #oldest = Number.POSITIVE_INFINITY;
+  #oldestRevision = Number.POSITIVE_INFINITY;
   #restarts = 0;
   #answerBytes = 0;
 
@@ -63,7 +63,7 @@ export class ReadTxn implements Disposable {
 
   /** Reads as much as the budget allows. @returns `undefined` until everything is read. */
   step(budget: RangeBudget): ReadTxnResult | undefined {
-    if (this.source.revisions().compactRevision > this.#oldest) {
+    if (this.source.revisions().compactRevision > this.#oldestRevision) {
       this[Symbol.dispose]();
       this.#steps = this.#run();
       this.#restarts += 1;
@@ -79,10 +79,10 @@ export class ReadTxn implements Disposable {
 
   *#run(): Steps<ReadTxnResult> {
     const { revision, compactRevision } = this.source.revisions();
-    this.#oldest = revision;
+    this.#oldestRevision = revision;
     this.#answerBytes = 0;
     let succeeded = true;
-    for (const compare of this.txn.compare) succeeded &&= yield* this.#holds(compare, revision);
+    for (const compare of this.txn.compare) succeeded &&= yield* this.#evaluateCompare(compare, revision);
     const requests: RangeRequest[] = [];
     for (const op of succeeded ? this.txn.success : this.txn.failure) {
       invariant(op.kind === "range", "a read-only transaction has only ranges");
@@ -90,9 +90,9 @@ export class ReadTxn implements Disposable {
       if (error !== undefined) return { error };
       requests.push(op.request.revision > 0 ? op.request : { ...op.request, revision });
     }
-    for (const request of requests) this.#oldest = Math.min(this.#oldest, request.revision);
+    for (const request of requests) this.#oldestRevision = Math.min(this.#oldestRevision, request.revision);
     // A compaction during the compares may have removed a revision that a range names. The next step starts again then.
-    if (this.source.revisions().compactRevision > this.#oldest) yield;
+    if (this.source.revisions().compactRevision > this.#oldestRevision) yield;
     const responses: ResponseOp[] = [];
     for (const request of requests) {
       const response = (yield* this.#range(request)) ?? unreadResponse(request, revision);
@@ -101,23 +101,23 @@ export class ReadTxn implements Disposable {
     return { response: { revision, succeeded, responses } };
   }
 
-  *#holds(compare: Compare, at: Revision): Steps<boolean> {
+  *#evaluateCompare(compare: Compare, revision: Revision): Steps<boolean> {
     const wantsValues = compare.target.kind === "value";
-    let holds: boolean | undefined;
+    let isSatisfied: boolean | undefined;
     // No scan stays open between two steps.
     for (let { key } = compare; ;) {
       if (isSpent(this.#budget)) yield;
       const { view, revisions } = this.source;
-      const versions = openVersions(view, { ...compare, key }, at, revisions().revision, wantsValues);
+      const versions = openVersions(view, { ...compare, key }, revision, revisions().revision, wantsValues);
       this.#budget.rows -= SEEK_ROWS;
       try {
         do {
           const kv = versions.next();
           this.#budget.rows -= 1;
-          if (kv === undefined) return holds ?? holdsForMissing(compare);
+          if (kv === undefined) return isSatisfied ?? holdsForMissing(compare);
           if (wantsValues) this.#budget.bytes -= kv.value.length;
-          holds = holdsFor(compare, kv);
-          if (!holds || isSingleKey(compare)) return holds;
+          isSatisfied = holdsFor(compare, kv);
+          if (!isSatisfied || isSingleKey(compare)) return isSatisfied;
         } while (!isSpent(this.#budget));
         key = versions.nextKey;
       } finally {
@@ -126,7 +126,11 @@ export class ReadTxn implements Disposable {
     }
   }
 
-  /** @returns `undefined` if the response has no room for the range. */
+  /**
+   * Reads one range in steps.
+   *
+   * @returns `undefined` if the range doesn't fit into the response.
+   */
   *#range(request: RangeRequest): Steps<RangeResponse | undefined> {
     const { limit } = request;
     const kvs: KeyValue[] = [];
@@ -135,38 +139,38 @@ export class ReadTxn implements Disposable {
     for (let key: Uint8Array | undefined = request.key; key !== undefined;) {
       if (this.#answerBytes >= this.source.answerBytesMax) return undefined;
       while (isSpent(this.#budget)) yield;
-      // After the limit, one more key tells `more`. The rest is only counted.
+      // After the limit, one more key is read to set `more`. The remaining keys are only counted.
       const isProbe = limit > 0 && kvs.length >= limit;
-      const rest: RangeRequest = {
+      const remainingRequest: RangeRequest = {
         ...request,
         key,
         limit: limit > 0 ? Math.max(1, limit - kvs.length) : limit,
         countOnly: request.countOnly || more,
       };
-      const slice = rangeSlice(this.source.view, rest, this.source.revisions().revision, this.#budget);
-      if (slice === undefined || "error" in slice) return yield* this.#sorted(request);
+      const slice = rangeSlice(this.source.view, remainingRequest, this.source.revisions().revision, this.#budget);
+      if (slice === undefined || "error" in slice) return yield* this.#readSorted(request);
       this.#budget.rows -= SEEK_ROWS;
       const { response } = slice;
       count += response.count;
       more ||= response.more || (isProbe && response.kvs.length > 0);
-      if (!isProbe) for (const kv of response.kvs) kvs.push(this.#counted(kv));
+      if (!isProbe) for (const kv of response.kvs) kvs.push(this.#addToResponseSize(kv));
       key = slice.next;
     }
     return { revision: request.revision, kvs, more, count };
   }
 
-  *#sorted(request: RangeRequest): Steps<RangeResponse | undefined> {
+  *#readSorted(request: RangeRequest): Steps<RangeResponse | undefined> {
     const { view, revisions, answerBytesMax } = this.source;
     const bytesMax = answerBytesMax - this.#answerBytes;
     using sorted = new SortedRange(request, { view, revisions, bytesMax });
     let result = sorted.step(this.#budget);
     for (; result === undefined; result = sorted.step(this.#budget)) yield;
     if ("error" in result) return undefined;
-    for (const kv of result.response.kvs) this.#counted(kv);
+    for (const kv of result.response.kvs) this.#addToResponseSize(kv);
     return result.response;
   }
 
-  #counted(kv: KeyValue): KeyValue {
+  #addToResponseSize(kv: KeyValue): KeyValue {
     this.#answerBytes += bytesOf(kv);
     return kv;
   }

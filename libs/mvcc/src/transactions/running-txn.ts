@@ -10,10 +10,7 @@ export interface KeyChangedTwice {
   readonly putsBeforeLast: number;
 }
 
-/**
- * Tells which keys a transaction changes twice. As in etcd, validation lets a put pass together with a deletion of its key if the
- * deletion has no upper end, or stands in a later nested transaction.
- */
+/** Finds the keys that a transaction changes twice. As in etcd, validation accepts a put together with a deletion of its key if the deletion has no upper end, or is in a later nested transaction. */
 export class RunningTxn {
   /** The number of puts that have run. */
   puts = 0;
@@ -41,10 +38,11 @@ export class RunningTxn {
       lastPuts.set(name, { key, putsBefore, isRepeated: lastPuts.has(name) });
       putsBefore += 1;
     }
-    return (this.#changedTwice = [...lastPuts.values()].flatMap(({ key, putsBefore, isRepeated }) => {
+    this.#changedTwice = [...lastPuts.values()].flatMap(({ key, putsBefore, isRepeated }) => {
       const deletion = deletions.findLast(({ range }) => rangeContains(range, key));
       if (deletion === undefined && !isRepeated) return [];
       return { key, putsBeforeLast: Math.max(putsBefore, deletion?.putsBefore ?? 0) };
-    }));
+    });
+    return this.#changedTwice;
   }
 }

@@ -13,17 +13,17 @@ import type { ReadView } from "../model/view";
  */
 export type TxnPath = readonly boolean[];
 
-export function choosePath(view: ReadView, txn: TxnRequest, current: Revision): TxnPath {
+export function choosePath(view: ReadView, txn: TxnRequest, currentRevision: Revision): TxnPath {
   const path: boolean[] = [];
-  extendPath(view, txn, current, path);
+  extendPath(view, txn, currentRevision, path);
   return path;
 }
 
-function extendPath(view: ReadView, txn: TxnRequest, current: Revision, path: boolean[]): void {
-  const succeeded = txn.compare.every((compare) => holds(view, compare, current));
+function extendPath(view: ReadView, txn: TxnRequest, currentRevision: Revision, path: boolean[]): void {
+  const succeeded = txn.compare.every((compare) => holds(view, compare, currentRevision));
   path.push(succeeded);
   for (const op of succeeded ? txn.success : txn.failure) {
-    if (op.kind === "txn") extendPath(view, op.request, current, path);
+    if (op.kind === "txn") extendPath(view, op.request, currentRevision, path);
   }
 }
 
@@ -35,46 +35,46 @@ export function checkTxn(
   view: ReadView,
   txn: TxnRequest,
   path: TxnPath,
-  at: StoreRevisions,
+  revisions: StoreRevisions,
   leases: LeaseTable,
 ): MvccError | undefined {
-  const check = new PathCheck(view, path, at, leases);
+  const check = new TxnChecker(view, path, revisions, leases);
   return check.puts(txn) ?? check.ranges(txn);
 }
 
-class PathCheck {
+class TxnChecker {
   readonly #view: ReadView;
   readonly #path: TxnPath;
-  readonly #at: StoreRevisions;
+  readonly #revisions: StoreRevisions;
   readonly #leases: LeaseTable;
   readonly #deleted: KeyRange[] = [];
-  #step = 0;
+  #pathIndex = 0;
 
-  constructor(view: ReadView, path: TxnPath, at: StoreRevisions, leases: LeaseTable) {
+  constructor(view: ReadView, path: TxnPath, revisions: StoreRevisions, leases: LeaseTable) {
     this.#view = view;
     this.#path = path;
-    this.#at = at;
+    this.#revisions = revisions;
     this.#leases = leases;
   }
 
   puts(txn: TxnRequest): MvccError | undefined {
-    return this.#first(txn, (op) => this.#checkPut(op));
+    return this.#firstError(txn, (op) => this.#checkPut(op));
   }
 
   ranges(txn: TxnRequest): MvccError | undefined {
-    return this.#first(txn, (op) =>
-      op.kind === "range" ? checkRangeOfTxn(op.request, this.#at) : undefined,
+    return this.#firstError(txn, (op) =>
+      op.kind === "range" ? checkRangeOfTxn(op.request, this.#revisions) : undefined,
     );
   }
 
-  #first(txn: TxnRequest, check: (op: RequestOp) => MvccError | undefined): MvccError | undefined {
-    this.#step = 0;
-    return this.#firstOnPath(txn, check);
+  #firstError(txn: TxnRequest, check: (op: RequestOp) => MvccError | undefined): MvccError | undefined {
+    this.#pathIndex = 0;
+    return this.#firstErrorOnPath(txn, check);
   }
 
-  #firstOnPath(txn: TxnRequest, check: (op: RequestOp) => MvccError | undefined): MvccError | undefined {
-    for (const op of takenBranch(txn, this.#path, this.#step++)) {
-      const error = op.kind === "txn" ? this.#firstOnPath(op.request, check) : check(op);
+  #firstErrorOnPath(txn: TxnRequest, check: (op: RequestOp) => MvccError | undefined): MvccError | undefined {
+    for (const op of takenBranch(txn, this.#path, this.#pathIndex++)) {
+      const error = op.kind === "txn" ? this.#firstErrorOnPath(op.request, check) : check(op);
       if (error !== undefined) return error;
     }
     return undefined;
@@ -98,32 +98,32 @@ class PathCheck {
 /**
  * Runs a checked transaction along `path`. Each operation sees the changes of earlier ones.
  *
- * @param room `undefined`: nobody waits for the response. Nothing is read for it, and it has no responses of operations.
+ * @param budget The response budget, or `undefined` if no client waits for the response. Nothing is then read for the response, and it has no results of operations.
  */
 export function runTxn(
   store: TxnStore,
   txn: TxnRequest,
   path: TxnPath,
-  room: AnswerRoom | undefined,
+  budget: AnswerRoom | undefined,
 ): TxnResponse {
-  if (room === undefined) makeChanges(store, operationsOf(txn, path));
+  if (budget === undefined) applyWritesOnly(store, operationsOf(txn, path));
   const responses =
-    room === undefined ? [] : new PathRun(new Operations(store, room), path).run(txn).responses;
+    budget === undefined ? [] : new TxnRunner(new Operations(store, budget), path).run(txn).responses;
   // Only the outermost response has the store's revision in its header. In nested ones it is empty.
   return { revision: store.visibleRevision, succeeded: path[0] === true, responses };
 }
 
-function makeChanges(store: TxnStore, operations: readonly RequestOp[]): void {
+function applyWritesOnly(store: TxnStore, operations: readonly RequestOp[]): void {
   for (const op of operations) {
     if (op.kind === "put") store.put(withoutPrevKv(op.request));
     else if (op.kind === "delete-range") store.deleteRange(withoutPrevKv(op.request));
   }
 }
 
-class PathRun {
+class TxnRunner {
   readonly #operations: Operations;
   readonly #path: TxnPath;
-  #step = 0;
+  #pathIndex = 0;
 
   constructor(operations: Operations, path: TxnPath) {
     this.#operations = operations;
@@ -131,10 +131,10 @@ class PathRun {
   }
 
   run(txn: TxnRequest): TxnResponse {
-    const step = this.#step++;
+    const pathIndex = this.#pathIndex++;
     const responses: ResponseOp[] = [];
-    for (const op of takenBranch(txn, this.#path, step)) responses.push(this.#runOp(op));
-    return { revision: 0 as Revision, succeeded: this.#path[step] === true, responses };
+    for (const op of takenBranch(txn, this.#path, pathIndex)) responses.push(this.#runOp(op));
+    return { revision: 0 as Revision, succeeded: this.#path[pathIndex] === true, responses };
   }
 
   #runOp(op: RequestOp): ResponseOp {
@@ -164,14 +164,14 @@ export function operationsOf(txn: TxnRequest, path: TxnPath): readonly RequestOp
 }
 
 /**
- * Not a generator inside {@link operationsOf}: V8 makes a type for each one, which keeps the whole request in memory until the next full
- * garbage collection.
+ * Appends the operations that run in `txn`, recursively. This is not a generator inside {@link executedOperations}, because V8 creates a hidden class for each such generator, which keeps the whole request in memory until the next full garbage collection.
  *
- * @param step The place of `txn` in `path`. @returns The place after its last nested transaction.
+ * @param pathIndex The index of `txn` in `path`.
+ * @returns The index after its last nested transaction.
  */
-function addOperations(operations: RequestOp[], txn: TxnRequest, path: TxnPath, step: number): number {
-  let next = step + 1;
-  for (const op of takenBranch(txn, path, step)) {
+function addOperations(operations: RequestOp[], txn: TxnRequest, path: TxnPath, pathIndex: number): number {
+  let next = pathIndex + 1;
+  for (const op of takenBranch(txn, path, pathIndex)) {
     if (op.kind === "txn") next = addOperations(operations, op.request, path, next);
     else operations.push(op);
   }

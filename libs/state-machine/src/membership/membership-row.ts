@@ -13,19 +13,17 @@ import {
 } from "./membership";
 import { CLUSTER_VERSION_FIRST, rulesAt } from "../migrations/old-rules";
 
-/*
- * The row "membership" of `meta` is JSON, so that an operator can read it with any tool. Ids are in hex, because JSON numbers would
- * lose digits. The effect hash covers these bytes, so every member must write the same.
+/**
+ * The row "membership" of `meta` is JSON, so that an operator can read it with any tool. Ids are in hex, because JSON numbers would lose digits. The effect hash covers these bytes, so every member must write the same.
  *
- * Format 1 belongs to cluster version 1, under which every cluster is founded. It holds no versions. Format 3 stands only while a jump
- * of the revision is owed, so that a build which would serve without the jump refuses the store.
+ * Format 1 belongs to cluster version 1, under which every cluster is bootstrapped. It has no versions. Format 3 is used only while a revision jump is pending, so that an older build, which would serve without the jump, refuses the store.
  */
-const MEMBERSHIP = utf8("membership");
+const MEMBERSHIP_ROW_KEY = utf8("membership");
 const FORMAT_WITHOUT_VERSION = 1;
 const FORMAT = 2;
 export const FORMAT_WITH_JUMP = 3;
 
-interface Row {
+interface MembershipRow {
   readonly format: number;
   readonly cluster: string;
   readonly clusterVersion?: number;
@@ -46,12 +44,12 @@ interface Row {
 }
 
 /**
- * A new store has no membership. Then the next leader writes the founding members into the log.
+ * Loads the membership. A new store has none, and the next leader then writes the initial members into the log.
  *
  * @throws {UnsupportedVersionError} The cluster is at a version above `clusterVersionMax`.
  */
 export function loadMembership(view: StateView, clusterVersionMax: number): Membership {
-  const row = view.get("meta", MEMBERSHIP);
+  const row = view.get("meta", MEMBERSHIP_ROW_KEY);
   if (row === undefined) return UNFOUNDED;
   const membership = decodeMembership(row);
   assertApplicable(membership.clusterVersion, clusterVersionMax);
@@ -59,16 +57,21 @@ export function loadMembership(view: StateView, clusterVersionMax: number): Memb
 }
 
 export function storeMembership(batch: StateBatch, membership: Membership): void {
-  batch.put("meta", MEMBERSHIP, encodeMembership(membership));
+  batch.put("meta", MEMBERSHIP_ROW_KEY, encodeMembership(membership));
 }
 
-/** @param membership Must be founded. */
+/**
+ * Encodes the membership as its row of `meta`. The cluster must be bootstrapped.
+ *
+ * @param membership Must be founded.
+ */
 export function encodeMembership(membership: Membership): Uint8Array {
   const { clusterId, clusterVersion, members, removed, configuration, changes, departures, witness } =
     membership;
   const { storesVersions } = rulesAt(clusterVersion);
-  const row: Row = {
-    format: owesJump(membership) ? FORMAT_WITH_JUMP : storesVersions ? FORMAT : FORMAT_WITHOUT_VERSION,
+  const usualFormat = storesVersions ? FORMAT : FORMAT_WITHOUT_VERSION;
+  const row: MembershipRow = {
+    format: owesJump(membership) ? FORMAT_WITH_JUMP : usualFormat,
     cluster: hexId(clusterId),
     ...(storesVersions && { clusterVersion }),
     members: members.map(
@@ -91,7 +94,7 @@ export function encodeMembership(membership: Membership): Uint8Array {
     ...(departures && {
       departures: departures.map(({ id, name, why, at }) => ({ id: hexId(id), name, why, at })),
     }),
-    ...(witness && { witness: { ...settingOf(witness), ...objectsOf(configuration) } }),
+    ...(witness && { witness: { ...pickWitnessSetting(witness), ...objectsOf(configuration) } }),
     isUnused: membership.isUnused,
     interimVoter: membership.interimVoter === undefined ? undefined : hexId(membership.interimVoter),
     jumpAbove: membership.jumpAbove,
@@ -100,7 +103,7 @@ export function encodeMembership(membership: Membership): Uint8Array {
 }
 
 export function decodeMembership(bytes: Uint8Array): Membership {
-  const row = JSON.parse(textOf(bytes)) as Row;
+  const row = JSON.parse(textOf(bytes)) as MembershipRow;
   assertKnownFormat("the membership", row.format, FORMAT_WITH_JUMP);
   return {
     founded: true,
@@ -108,29 +111,29 @@ export function decodeMembership(bytes: Uint8Array): Membership {
     clusterVersion: row.clusterVersion ?? CLUSTER_VERSION_FIRST,
     members: row.members.map(({ replaces, ...member }) => ({
       ...member,
-      id: memberId(member.id),
-      ...(replaces !== undefined && { replaces: memberId(replaces) }),
+      id: parseMemberId(member.id),
+      ...(replaces !== undefined && { replaces: parseMemberId(replaces) }),
     })),
-    removed: row.removed.map(memberId),
+    removed: row.removed.map(parseMemberId),
     configuration: {
-      incoming: row.incoming.map(memberId),
-      outgoing: row.outgoing.map(memberId),
-      learners: row.learners.map(memberId),
+      incoming: row.incoming.map(parseMemberId),
+      outgoing: row.outgoing.map(parseMemberId),
+      learners: row.learners.map(parseMemberId),
       ...objectsOf(row.witness ?? {}),
     },
     changes: row.changes.map(parseHexId),
-    ...(row.departures && { departures: row.departures.map((one) => ({ ...one, id: memberId(one.id) })) }),
-    ...(row.witness && { witness: settingOf(row.witness) }),
+    ...(row.departures && { departures: row.departures.map((departure) => ({ ...departure, id: parseMemberId(departure.id) })) }),
+    ...(row.witness && { witness: pickWitnessSetting(row.witness) }),
     ...(row.isUnused && { isUnused: true }),
-    ...(row.interimVoter !== undefined && { interimVoter: memberId(row.interimVoter) }),
+    ...(row.interimVoter !== undefined && { interimVoter: parseMemberId(row.interimVoter) }),
     ...(row.jumpAbove !== undefined && { jumpAbove: row.jumpAbove }),
   };
 }
 
-function settingOf({ address, formerObjects }: WitnessSetting): WitnessSetting {
+function pickWitnessSetting({ address, formerObjects }: WitnessSetting): WitnessSetting {
   return { address, formerObjects };
 }
 
-function memberId(text: string): MemberId {
+function parseMemberId(text: string): MemberId {
   return parseHexId(text) as MemberId;
 }

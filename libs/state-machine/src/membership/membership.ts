@@ -4,7 +4,7 @@ import { CLUSTER_VERSION_FIRST, type OldFailover } from "../migrations/old-rules
 
 /** The attributes of a member. `configuration` says whether it votes. */
 export interface ClusterMember {
-  /** Random. Never used again after a removal. */
+  /** A random id. It is never used again after the member's removal. */
   readonly id: MemberId;
   /** Empty until the member publishes it. */
   readonly name: string;
@@ -14,19 +14,19 @@ export interface ClusterMember {
   readonly clusterVersionMax?: number;
   /** From `--site`, if published. */
   readonly site?: string;
-  /** Only for a learner, and for a voter that a switch is making one. A plain learner that a person added has none, and is left alone. */
+  /** What healing plans for a learner, or for a voter that a switch is demoting. A plain learner that an operator added has none, and healing leaves it alone. */
   readonly standing?: Standing;
-  /** The voter whose place a joining learner takes. That one stays a voter until then. A spare with it waits for that place alone. */
+  /** The voter that this joining learner will replace. That member stays a voter until then. A spare with this field waits to replace only that voter. */
   readonly replaces?: MemberId;
 }
 
-/** A member that healing has given up. */
+/** A record of a member that has left or that healing has replaced. */
 export interface Departure {
   readonly id: MemberId;
   readonly name: string;
-  /** "lost": it came back without its data. "silent": a spare took its place. "left": it asked to leave. */
+  /** The reason. "lost": the member came back without its data. "silent": it was unresponsive, and a spare replaced it. "left": it requested its removal. */
   readonly why: "lost" | "silent" | "left";
-  /** By the leader's clock, in milliseconds since 1970. */
+  /** The time of the departure by the leader's clock, in milliseconds since 1970. */
   readonly at: number;
 }
 
@@ -35,19 +35,19 @@ export interface Departure {
  * half are still members.
  */
 export interface Membership {
-  /** False until the founding members are applied from the log. */
+  /** False until the entry with the initial members is applied. */
   readonly founded: boolean;
   readonly clusterId: bigint;
   /** Decides by which rules entries are applied. It never falls. See `cluster-version.ts`. */
   readonly clusterVersion: number;
   /** Ascending by id. */
   readonly members: readonly ClusterMember[];
-  /** Ascending. Kept for ever, because a removed member must never come back under its id. */
+  /** The ids of removed members, ascending. They are kept for ever, because a removed member must never come back under its id. */
   readonly removed: readonly MemberId[];
   readonly configuration: Configuration;
   /** Ids of the newest changes, oldest first. A repeated change has no effect. */
   readonly changes: readonly bigint[];
-  /** The newest ones, oldest first. They limit how often a member is replaced, and say who may come back. */
+  /** The most recent departures, oldest first. They limit how often a member is replaced, and decide who may rejoin. */
   readonly departures?: readonly Departure[];
   /** Missing until a witness is set, and after a restore. */
   readonly witness?: WitnessSetting;
@@ -55,35 +55,29 @@ export interface Membership {
   readonly isUnused?: true | undefined;
   /** The source of a failover, if it is at a site that shall not vote. It becomes a standby once the others vote. */
   readonly interimVoter?: MemberId | undefined;
-  /**
-   * Set from a restore or `--force-new-cluster` until the entry "jump". The jump must land above this revision, and above the store's.
-   * Members that were restored minutes apart may have seen different backups. So they may differ in the number, and only the leader's counts.
-   */
+  /** Marks a pending revision jump. It is set from a restore or `--force-new-cluster` until the entry "jump". The jump must land above this revision, and above the store's. Members that were restored minutes apart may have seen different backups. So the number may differ between members, and only the leader's counts. */
   readonly jumpAbove?: number | undefined;
 }
 
-/** A member publishes its version at its first start, and its client URLs if it has any. */
+/** True if the member has started at least once. At its first start it publishes its version, and its client URLs if it has any. */
 export function hasRun({ clientUrls, clusterVersionMax }: ClusterMember): boolean {
   return clientUrls.length > 0 || clusterVersionMax !== undefined;
 }
 
-/** Whether clients may know the next revisions from writes that were given up. Such a state must not be served. */
+/** Whether a revision jump is pending. Clients may then know the next revisions from writes that were lost, so the state must not be served. */
 export function owesJump({ jumpAbove }: Membership): boolean {
   return jumpAbove !== undefined;
 }
 
-/** What the membership holds about the witness, beside the objects in its configuration. */
+/** The membership's data about the witness, besides the witness keys in its configuration. */
 export interface WitnessSetting {
-  /**
-   * The store for new objects. Empty: an operator has removed the witness, and `--witness` doesn't bring it back. `undefined`: the cluster
-   * was forced or has failed over, and `--witness` decides anew.
-   */
+  /** The address of the witness store, in which new objects are created. It is empty if an operator has removed the witness, and `--witness` doesn't bring it back then. It is `undefined` after `--force-new-cluster` or a failover, and `--witness` then decides again. */
   readonly address?: string | undefined;
-  /** The newest objects that the voters have given up, oldest first. Any leader may be the one that can delete them. */
+  /** The most recent witness keys that the voters no longer use, oldest first. They are replicated, because any later leader may be the one that can delete their objects. */
   readonly formerObjects: readonly string[];
 }
 
-/** The membership of a store before the founding. */
+/** The membership of a store before the cluster is bootstrapped. */
 export const UNFOUNDED: Membership = {
   founded: false,
   clusterId: 0n,
@@ -102,7 +96,7 @@ export interface MembershipRequest {
 }
 
 export type MembershipChange =
-  /** The founding members, all of them voters. Has no effect if the cluster is already founded. */
+  /** Bootstraps the cluster with its initial members, all of them voters. It has no effect if the cluster is already bootstrapped. */
   | { readonly kind: "found"; readonly clusterId: bigint; readonly members: readonly ClusterMember[] }
   | {
       readonly kind: "add";
@@ -119,7 +113,7 @@ export type MembershipChange =
   /** `by`, a new member or a learner, replaces the voter `id`. Finished when "leave-joint" is applied. */
   | { readonly kind: "replace"; readonly id: MemberId; readonly by: ClusterMember }
   | { readonly kind: "update"; readonly id: MemberId; readonly peerUrls: readonly string[] }
-  /** Attributes that a member publishes. Its `--standby` counts only for a learner without a standing. */
+  /** Sets the attributes that a member publishes. Its `--standby` applies only if it is a learner without a `standing`. */
   | (StandbyFlag & {
       readonly kind: "publish";
       readonly id: MemberId;
@@ -130,22 +124,19 @@ export type MembershipChange =
       readonly site?: string | undefined;
     })
   /**
-   * A majority is lost for ever, so the cluster starts again as cluster `clusterId` with this one member. It is never proposed:
+   * The quorum is lost for good, so the cluster starts again as cluster `clusterId` with this one member. It is never proposed:
    * `--force-new-cluster` writes it into the log of the survivor, where it counts as committed.
    */
   | {
       readonly kind: "refound";
       readonly clusterId: bigint;
       readonly member: ClusterMember;
-      /** The new cluster owes a jump of its revision. */
+      /** If set, the new cluster must make a revision jump before it serves. */
       readonly jumps?: true;
     }
-  /** Added by the leader of a cluster that owes a jump. It goes on at `revision`, and all before it is compacted. Otherwise it has no effect. */
+  /** The revision jump, which the leader adds if one is pending. The cluster continues at `revision`, and everything before it is compacted. Without a pending jump the entry has no effect. */
   | { readonly kind: "jump"; readonly revision: number }
-  /**
-   * The cluster goes on as `clusterId` at `revision`, with `member` as its only voter at first. Like "refound", it is written into that
-   * member's log, and never proposed. The members at `sites` get their votes as they follow. Without sites, the former voters do.
-   */
+  /** A recovery: the cluster continues as `clusterId` at `revision`, with `member` as its only voter at first. Like "refound", it is written into that member's log, and never proposed. The members at `sites` become voters as they rejoin. Without sites, the former voters do. */
   | {
       readonly kind: "recover";
       readonly clusterId: bigint;
@@ -157,17 +148,14 @@ export type MembershipChange =
   /** These members become the only voters, and the other voters become standbys. Finished when "leave-joint" is applied. */
   | { readonly kind: "switch"; readonly voters: readonly MemberId[] }
   | OldFailover
-  /**
-   * Sets the store of the witness, and gives the voters `object` in place of the one that they have. No other change brings an object, so
-   * new voters begin without one. Finished when "leave-joint" is applied.
-   */
+  /** Sets the address of the witness store, and replaces the voters' witness key by `object`. No other change sets a witness key, so new voters begin without one. Finished when "leave-joint" is applied. */
   | { readonly kind: "witness"; readonly address: string; readonly object?: string }
   /** Added by the leader, if every member can apply the version. */
   | { readonly kind: "raise-version"; readonly version: number }
   /** Added by the leader to end a joint configuration. */
   | { readonly kind: "leave-joint" };
 
-/** Steps of healing. `at` is that of {@link Departure}. */
+/** The membership changes of automatic healing. `at` is the time of the {@link Departure}. */
 export type HealingChange =
   /** Adds a learner. `former` has lost its data: a learner is removed at once, and a voter stays until it is replaced. */
   | {
@@ -176,7 +164,7 @@ export type HealingChange =
       readonly former?: MemberId;
       readonly at: number;
     }
-  /** The spare `by` replaces the silent voter `id`. Finished when "leave-joint" is applied. */
+  /** The spare `by` replaces the unresponsive voter `id`. Finished when "leave-joint" is applied. */
   | { readonly kind: "displace"; readonly id: MemberId; readonly by: MemberId; readonly at: number }
   /** Removes a member at its own request. */
   | { readonly kind: "leave"; readonly id: MemberId; readonly at: number };
@@ -189,7 +177,7 @@ export type MembershipError =
   | { readonly code: "too-many-learners" }
   /** Without voters the cluster could never decide again. */
   | { readonly code: "no-voters-left" }
-  /** Another change is unfinished, or the cluster isn't founded. A leader refuses such proposals. */
+  /** Another change is unfinished, or the cluster isn't bootstrapped. A leader refuses such proposals. */
   | { readonly code: "membership-unsettled" };
 
 export function isLearner(membership: Membership, id: MemberId): boolean {
@@ -205,7 +193,7 @@ export function becomesStandby(
   return hasFlag === true && isLearner(membership, member.id) && member.standing === undefined;
 }
 
-/** Returns the members that vote once their site has all the votes. Spares and plain learners stay what they are. */
+/** Returns the members that become voters when the cluster switches to `site`. Spares and plain learners stay what they are. */
 export function votersAt(membership: Membership, site: string): ClusterMember[] {
   return membership.members.filter((member) => member.site === site && votesWithItsSite(membership, member));
 }

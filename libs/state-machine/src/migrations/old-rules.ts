@@ -3,21 +3,21 @@
  *
  * A leader raises the version to 12 before it takes writes. Entries from before that raise must still have the effects that they had on
  * every other member. They can't be migrated when a store is opened: a stopped log has entries whose commit is unknown, a leader of 0.4.0
- * still sends such entries, and every cluster is founded under version 1.
+ * still sends such entries, and every cluster is bootstrapped under version 1.
  *
  * No other code compares a version below 13.
  */
 import type { MemberId } from "@quorate/raft";
 
-/** Every cluster is founded under this version. */
+/** Every cluster is bootstrapped under this version. */
 export const CLUSTER_VERSION_FIRST = 1;
 
 /** The lowest version under which a leader takes writes. Every member can apply it, so the raise waits for nobody. */
 export const CLUSTER_VERSION_MIN = 12;
 
-/** What has changed between the versions. From {@link CLUSTER_VERSION_MIN} on, all of them are true. */
+/** The behaviour that differs between cluster versions. From {@link CLUSTER_VERSION_MIN} on, all flags are true. */
 export interface Rules {
-  /** An alarm CORRUPT refuses writes only if no majority of sound members is left. Otherwise every such alarm does. */
+  /** An alarm CORRUPT refuses writes only if no majority of healthy members is left. Otherwise every such alarm does. */
   readonly toleratesCorruptMinority: boolean;
   /** The membership row holds the versions of the cluster and of its members. The effect hash covers that row. */
   readonly storesVersions: boolean;
@@ -29,7 +29,7 @@ export interface Rules {
   readonly storesSites: boolean;
 }
 
-/** By version. Each command asks, so they are made once. */
+/** The rules, indexed by cluster version. They are computed once, because every command needs them. */
 const RULES: readonly Rules[] = Array.from({ length: CLUSTER_VERSION_MIN + 1 }, (_, version) => ({
   toleratesCorruptMinority: version >= 2,
   storesVersions: version >= 2,
@@ -52,16 +52,16 @@ export interface OldFailover {
   readonly clusterId: bigint;
   /** The cluster goes on at the site of this member. */
   readonly id: MemberId;
-  /** In milliseconds since 1970. The new revision follows from it. */
+  /** The time of the failover, in milliseconds since 1970. The new revision is derived from it. */
   readonly at: number;
 }
 
 /** Returns the revision after such an entry. `revisionAfterFailover` may change, and this must not. */
 export function revisionAfterOldFailover(revision: number, { at }: OldFailover): number {
-  const least = revision + 1e9;
+  const lowestSafeRevision = revision + 1e9;
   const microseconds = (at - 1_767_225_600_000) * 1000;
-  if (microseconds >= least && microseconds <= 2 ** 51) return microseconds;
-  return Math.min(least + ((((microseconds - least) % 1e9) + 1e9) % 1e9), Number.MAX_SAFE_INTEGER);
+  if (microseconds >= lowestSafeRevision && microseconds <= 2 ** 51) return microseconds;
+  return Math.min(lowestSafeRevision + ((((microseconds - lowestSafeRevision) % 1e9) + 1e9) % 1e9), Number.MAX_SAFE_INTEGER);
 }
 
 /**
@@ -75,7 +75,7 @@ export function afterOldFailover<
 >(
   membership: Membership,
   { id, clusterId }: OldFailover,
-  withOnlyVoter: (membership: Membership, source: Member, votes: (member: Member) => boolean) => Membership,
+  withOnlyVoter: (membership: Membership, source: Member, shallVote: (member: Member) => boolean) => Membership,
 ): Membership | undefined {
   const source = membership.members.find((member) => member.id === id);
   return source && { ...withOnlyVoter(membership, source, ({ site }) => site === source.site), clusterId };

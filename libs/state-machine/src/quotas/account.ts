@@ -11,7 +11,7 @@ import {
   type QuotaLimits,
 } from "./quota";
 
-/** What a request would do to a prefix. */
+/** How a request would change the usage of a prefix. */
 export interface Growth {
   bytes: number;
   keys: number;
@@ -21,21 +21,21 @@ export interface Growth {
 
 /** Opening an iterator takes about as long as reading this many rows. */
 const SEEK_ROWS = 10;
-/** A key counts as one more row for each of these. Its value doesn't count, because large ones are not read. */
+/** The key bytes that count as one more row of work. Values don't count, because large ones are not read. */
 const KEY_BYTES_PER_ROW = 1024;
 
-/** A quota with its use. */
+/** The quota of one prefix or user, with its current usage. */
 export class Account {
   bytes = 0;
   keys = 0;
-  /** The most history that deleting the whole prefix would ever have made. */
+  /** The peak size of the prefix, measured as the history that deleting all its keys would create. */
   peakBytes = 0;
   /** How much the prefix has grown while it was above its limit of bytes. */
   overdraft = 0;
   readonly history = new HistoryMarks();
-  /** `bytes` and `keys` lack the keys from this one on. `undefined`: all are counted. */
+  /** The first key that `bytes` and `keys` don't include yet. `undefined` means that all keys are counted. */
   uncounted: Uint8Array | undefined;
-  /** Of a user with a limit of leases. */
+  /** The leases that count against this quota. Only a user with a lease limit has them. */
   leases: Set<LeaseId> | undefined;
 
   /** @param name The prefix, or the name of the user. */
@@ -59,7 +59,12 @@ export class Account {
     return { ...this.definition, use };
   }
 
-  /** @param before The bytes of the key and its value; 0 if it doesn't exist. So is `after`. */
+  /**
+   * Updates the usage after a put or delete.
+   *
+   * @param before The bytes of the key and its value before the change; 0 if the key didn't exist.
+   * @param after The same after the change.
+   */
   resized(key: Uint8Array, before: number, after: number): void {
     if (this.uncounted !== undefined && compareBytes(key, this.uncounted) >= 0) return;
     this.#add(after - before, Math.sign(after) - Math.sign(before));
@@ -67,13 +72,19 @@ export class Account {
     this.overdraft = Math.max(0, Math.min(this.overdraft + after - before, excess));
   }
 
-  /** Forgets the counts of a prefix, so that `count` begins again. */
+  /** Resets the counts of a prefix, so that `count` begins again. */
   uncount(): void {
-    this.bytes = this.keys = this.overdraft = 0;
+    this.overdraft = 0;
+    this.keys = 0;
+    this.bytes = 0;
     this.uncounted = this.name;
   }
 
-  /** Counts more keys. Where it stops depends only on the keys. @returns The work in rows, at least 1. */
+  /**
+   * Counts the next keys of the prefix. Where it stops depends only on the keys, so all members stop alike.
+   *
+   * @returns The work in rows, at least 1.
+   */
   count(view: ReadView, rowsMax: number): number {
     using rows = view.scan("latest", this.uncounted!, afterPrefix(this.name));
     let work = SEEK_ROWS;
@@ -87,9 +98,9 @@ export class Account {
   }
 
   /**
-   * Returns why the prefix has no room for a request that puts keys into it.
+   * Checks a request that puts keys into the prefix against the limits, and returns the error if it exceeds one.
    *
-   * @param updatesObject Whether the request only updates one object of Kubernetes.
+   * @param updatesObject Whether the request only updates one Kubernetes object.
    */
   refusalOf(
     growth: Growth,
@@ -97,18 +108,15 @@ export class Account {
     updatesObject = false,
   ): QuotaExceededError | undefined {
     const { bytes = Infinity, keys = Infinity, historyBytes } = this.limits;
-    if (
-      growth.bytes > 0 &&
-      this.bytes + growth.bytes > bytes &&
-      !(updatesObject && this.#mayOverdraw(growth.bytes))
-    )
+    const exceedsBytes = growth.bytes > 0 && this.bytes + growth.bytes > bytes;
+    if (exceedsBytes && !(updatesObject && this.#mayOverdraw(growth.bytes)))
       return this.exceeded("bytes", this.bytes, growth.bytes);
     if (growth.keys > 0 && this.keys + growth.keys > keys)
       return this.exceeded("keys", this.keys, growth.keys);
     if (historyBytes === undefined) return undefined;
     const history = this.history.bytesAfter(compactRevision);
     if (history < historyBytes) return undefined;
-    // A loop that takes one byte off a large value could fill the store. So far above the limit, a write must free what it puts.
+    // Writes that shrink the prefix are allowed. But a loop that takes one byte off a large value could fill the store with history. So, far above the limit, a write must free as much as it puts.
     const isFarAbove = history >= 2 * historyBytes + 4 * this.peakBytes;
     const shrinks = -growth.bytes >= (isFarAbove ? growth.written : 1);
     const mayMarkDeletion =
@@ -121,7 +129,7 @@ export class Account {
     return { code: "quota-exceeded", prefix, user, name, limit: this.limits[name]!, use, added };
   }
 
-  /** Once three quarters of the room for history are taken: the compact revision that leaves half of the room free. */
+  /** Returns the compact revision that would bring the history down to half of its limit, or `undefined` while less than three quarters of the limit are used. */
   reliefRevision(compactRevision: Revision): Revision | undefined {
     const { historyBytes } = this.limits;
     if (historyBytes === undefined || this.history.bytesAfter(compactRevision) < 0.75 * historyBytes)
@@ -129,10 +137,10 @@ export class Account {
     return this.history.revisionLeaving(historyBytes / 2);
   }
 
-  /** Half of the reserve is kept for the marks of deletion, so that other updates can't use it up. */
+  /** Whether an update of a Kubernetes object may exceed the byte limit. Half of the allowed overdraft is reserved for updates that set a deletion timestamp, so that other updates can't use it up. */
   #mayOverdraw(bytes: number): boolean {
-    const reserve = (this.bytes - this.overdraft) / (bytes <= DELETION_MARK_BYTES ? 4 : 8);
-    return bytes <= LAST_STATUS_BYTES && this.overdraft + bytes <= reserve;
+    const overdraftMax = (this.bytes - this.overdraft) / (bytes <= DELETION_MARK_BYTES ? 4 : 8);
+    return bytes <= LAST_STATUS_BYTES && this.overdraft + bytes <= overdraftMax;
   }
 
   #add(bytes: number, keys: number): void {

@@ -1,62 +1,62 @@
 import type { Revision } from "@quorate/mvcc";
 
-/** With one more, the two smallest neighbours are joined. So a joined mark has at most an eighth of the history. */
-const MARKS_MAX = 16;
+/** The maximum number of buckets. With one more, the two smallest neighbours are merged. So a merged bucket has at most an eighth of the history. */
+const BUCKETS_MAX = 16;
 
-/**
- * The size of a prefix's history, by revision. It tells what a compaction frees without reading a row, so the response doesn't depend on
- * how far a member has got with deleting them. A mark counts in full until its revision is compacted.
- */
+/** A histogram of the size of a prefix's history, by revision. It shows what a compaction frees without reading a row, so the result doesn't depend on how far a member's physical compaction has got. A bucket counts in full until its revision is compacted. */
 export class HistoryMarks {
-  /**
-   * Two numbers for each mark, oldest first: a revision, and the bytes of the versions that were superseded after the mark before it and up to
-   * that revision. With an object for each mark, a put would wait for memory when there are thousands of quotas.
-   */
+  /** Two numbers for each bucket, oldest first: its last revision, and the bytes of the versions that were superseded after the previous bucket and up to that revision. The array is flat, because with thousands of quotas an object for each bucket would cost each put CPU cache misses. */
   readonly numbers: number[] = [];
 
   bytesAfter(compactRevision: Revision): number {
-    const { numbers } = this;
+    const { numbers: flatBuckets } = this;
     let sum = 0;
-    for (let at = 0; at < numbers.length; at += 2)
-      if (numbers[at]! > compactRevision) sum += numbers[at + 1]!;
+    for (let offset = 0; offset < flatBuckets.length; offset += 2)
+      if (flatBuckets[offset]! > compactRevision) sum += flatBuckets[offset + 1]!;
     return sum;
   }
 
   /** The lowest compact revision that leaves at most `bytesMax`. */
   revisionLeaving(bytesMax: number): Revision | undefined {
-    const { numbers } = this;
-    for (let at = numbers.length - 2, left = 0; at >= 0; at -= 2)
-      if ((left += numbers[at + 1]!) > bytesMax) return numbers[at] as Revision;
+    const { numbers: flatBuckets } = this;
+    let bytesLeft = 0;
+    for (let offset = flatBuckets.length - 2; offset >= 0; offset -= 2) {
+      bytesLeft += flatBuckets[offset + 1]!;
+      if (bytesLeft > bytesMax) return flatBuckets[offset] as Revision;
+    }
     return undefined;
   }
 
   add(revision: Revision, bytes: number, compactRevision: Revision): void {
-    const { numbers } = this;
-    if (numbers.at(-2) === revision) return void (numbers[numbers.length - 1]! += bytes);
-    while (numbers.length > 0 && numbers[0]! <= compactRevision) this.#drop(0);
-    if (numbers.length === 2 * MARKS_MAX) this.#joinSmallest();
-    numbers.push(revision, bytes);
+    const { numbers: flatBuckets } = this;
+    if (flatBuckets.at(-2) === revision) {
+      flatBuckets[flatBuckets.length - 1]! += bytes;
+      return;
+    }
+    while (flatBuckets.length > 0 && flatBuckets[0]! <= compactRevision) this.#drop(0);
+    if (flatBuckets.length === 2 * BUCKETS_MAX) this.#joinSmallest();
+    flatBuckets.push(revision, bytes);
   }
 
-  /** For a restore to `revision`. */
+  /** Drops the buckets after `revision`, for a restore to that revision. */
   dropAfter(revision: Revision): void {
     while ((this.numbers.at(-2) ?? 0) > revision) this.numbers.length -= 2;
   }
 
   #joinSmallest(): void {
-    const { numbers } = this;
+    const { numbers: flatBuckets } = this;
     let smallest = 0;
-    for (let at = 2; at + 2 < numbers.length; at += 2)
-      if (numbers[at + 1]! + numbers[at + 3]! < numbers[smallest + 1]! + numbers[smallest + 3]!)
-        smallest = at;
-    numbers[smallest + 3]! += numbers[smallest + 1]!;
+    for (let offset = 2; offset + 2 < flatBuckets.length; offset += 2)
+      if (flatBuckets[offset + 1]! + flatBuckets[offset + 3]! < flatBuckets[smallest + 1]! + flatBuckets[smallest + 3]!)
+        smallest = offset;
+    flatBuckets[smallest + 3]! += flatBuckets[smallest + 1]!;
     this.#drop(smallest);
   }
 
-  #drop(mark: number): void {
-    const { numbers } = this;
-    for (let at = mark + 2; at < numbers.length; at += 1) numbers[at - 2] = numbers[at]!;
-    numbers.pop();
-    numbers.pop();
+  #drop(bucketOffset: number): void {
+    const { numbers: flatBuckets } = this;
+    for (let offset = bucketOffset + 2; offset < flatBuckets.length; offset += 1) flatBuckets[offset - 2] = flatBuckets[offset]!;
+    flatBuckets.pop();
+    flatBuckets.pop();
   }
 }

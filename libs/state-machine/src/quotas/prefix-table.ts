@@ -5,7 +5,7 @@ export interface PrefixEntry<Value> {
   /** The prefix as a binary string. */
   readonly name: string;
   readonly value: Value;
-  /** The entry of the longest prefix of `name`. */
+  /** The entry of the longest other prefix that contains this one. */
   readonly outer: PrefixEntry<Value> | undefined;
 }
 
@@ -17,8 +17,8 @@ interface Entry<Value> extends PrefixEntry<Value> {
 /** Values by prefix, in key order. One binary search finds all prefixes of a key. */
 export class PrefixTable<Value> {
   readonly #entries: Entry<Value>[] = [];
-  /** The last search of `innermost`. A put asks twice: to be checked, and to be counted. */
-  #last: { readonly name: string; readonly entry: Entry<Value> | undefined } | undefined;
+  /** The cached result of the last `longestMatch`. Each put looks its key up twice: for the check, and for the accounting. */
+  #lastMatch: { readonly name: string; readonly entry: Entry<Value> | undefined } | undefined;
 
   get size(): number {
     return this.#entries.length;
@@ -30,54 +30,57 @@ export class PrefixTable<Value> {
     return entry?.name === name ? entry.value : undefined;
   }
 
-  /** The entry of the longest prefix of `key`. Its `outer` leads to the others. */
+  /** Returns the entry of the longest prefix of `key`. Its `parent` chain leads to the shorter ones. */
   innermost(key: Uint8Array): PrefixEntry<Value> | undefined {
     const isLong = key.length > QUOTA_PREFIX_BYTES_MAX;
     const name = binaryString(isLong ? key.subarray(0, QUOTA_PREFIX_BYTES_MAX) : key);
-    if (this.#last?.name !== name) this.#last = { name, entry: this.#innermost(name, this.#countUpTo(name)) };
-    return this.#last.entry;
+    if (this.#lastMatch?.name !== name) this.#lastMatch = { name, entry: this.#longestMatch(name, this.#countUpTo(name)) };
+    return this.#lastMatch.entry;
   }
 
   set(prefix: Uint8Array, value: Value): void {
     const name = binaryString(prefix);
-    const at = this.#countUpTo(name);
-    const outer = this.#innermost(name, at);
-    if (outer?.name === name) return void (outer.value = value);
-    const entry = { name, value, outer };
-    this.#last = undefined;
-    this.#relink(at, name, outer, entry);
-    this.#entries.splice(at, 0, entry);
+    const index = this.#countUpTo(name);
+    const parent = this.#longestMatch(name, index);
+    if (parent?.name === name) {
+      parent.value = value;
+      return;
+    }
+    const entry = { name, value, outer: parent };
+    this.#lastMatch = undefined;
+    this.#relink(index, name, parent, entry);
+    this.#entries.splice(index, 0, entry);
   }
 
   delete(prefix: Uint8Array): void {
     const name = binaryString(prefix);
-    const at = this.#countUpTo(name) - 1;
-    const entry = this.#entries[at];
+    const index = this.#countUpTo(name) - 1;
+    const entry = this.#entries[index];
     if (entry?.name !== name) return;
-    this.#last = undefined;
-    this.#entries.splice(at, 1);
-    this.#relink(at, name, entry, entry.outer);
+    this.#lastMatch = undefined;
+    this.#entries.splice(index, 1);
+    this.#relink(index, name, entry, entry.outer);
   }
 
   /** The values of `first` and of all later prefixes. The table must not change meanwhile. */
   *from(first: Uint8Array): Generator<Value, void, undefined> {
     const name = binaryString(first);
-    let at = this.#countUpTo(name);
-    if (this.#entries[at - 1]?.name === name) at -= 1;
-    for (; at < this.#entries.length; at += 1) yield this.#entries[at]!.value;
+    let index = this.#countUpTo(name);
+    if (this.#entries[index - 1]?.name === name) index -= 1;
+    for (; index < this.#entries.length; index += 1) yield this.#entries[index]!.value;
   }
 
-  /** Each prefix of a name is also a prefix of the last entry that isn't after the name. */
-  #innermost(name: string, countUpTo: number): Entry<Value> | undefined {
+  /** Finds the longest prefix of `name`. Each prefix of `name` is also a prefix of the last entry that doesn't sort after it, so only that entry's parents are searched. */
+  #longestMatch(name: string, countUpTo: number): Entry<Value> | undefined {
     let entry = countUpTo === 0 ? undefined : this.#entries[countUpTo - 1];
     while (entry !== undefined && !name.startsWith(entry.name)) entry = entry.outer;
     return entry;
   }
 
-  /** Gives the entries directly inside `name` another outer one. They begin at `first`. */
+  /** Changes the parent of the entries directly inside the prefix `name`. They begin at the index `first`. */
   #relink(first: number, name: string, from: Entry<Value> | undefined, to: Entry<Value> | undefined): void {
-    for (let at = first; this.#entries[at]?.name.startsWith(name) === true; at += 1)
-      if (this.#entries[at]!.outer === from) this.#entries[at]!.outer = to;
+    for (let index = first; this.#entries[index]?.name.startsWith(name) === true; index += 1)
+      if (this.#entries[index]!.outer === from) this.#entries[index]!.outer = to;
   }
 
   /** The number of entries that are not after `name`. */

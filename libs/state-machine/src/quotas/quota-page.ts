@@ -8,8 +8,8 @@ import { isLiveQuota, type Quota, type QuotaPage, type QuotaQuery } from "./quot
 export const PAGE_QUOTAS_MAX = 1000;
 /** A page ends early if its names are this long together. */
 const PAGE_BYTES_MAX = 192 * 1024;
-/** The first byte of `from` and `next`. The name follows. */
-const TAGS = { prefix: 1, user: 2 } as const;
+/** The first byte of the page tokens `from` and `next`, by kind of quota. The name follows. */
+const PAGE_TOKEN_TAGS = { prefix: 1, user: 2 } as const;
 
 export interface Accounts {
   readonly prefixes: PrefixTable<Account>;
@@ -21,35 +21,35 @@ export interface Asker {
   readonly caller: Caller | undefined;
 }
 
-/** Lists the quotas that the query asks for and the caller may see. */
-export function quotaPage(accounts: Accounts, query: QuotaQuery, by: Asker, at: StoreRevisions): QuotaPage {
+/** Lists the quotas that match the query and that the caller may see. */
+export function quotaPage(accounts: Accounts, query: QuotaQuery, requester: Asker, revisions: StoreRevisions): QuotaPage {
   const limit = query.limit > 0 ? Math.min(query.limit, PAGE_QUOTAS_MAX) : PAGE_QUOTAS_MAX;
   const quotas: Quota[] = [];
   let bytes = 0;
-  for (const account of askedFor(accounts, query)) {
-    if (query.isLiveOnly ? !isLiveQuota(account.limits) : !maySee(by, account)) continue;
+  for (const account of matchingAccounts(accounts, query)) {
+    if (query.isLiveOnly ? !isLiveQuota(account.limits) : !maySee(requester, account)) continue;
     if (quotas.length === limit || bytes >= PAGE_BYTES_MAX) {
-      const next = concatBytes([Uint8Array.of(TAGS[account.kind]), account.name]);
-      return { revision: at.revision, quotas, next };
+      const next = concatBytes([Uint8Array.of(PAGE_TOKEN_TAGS[account.kind]), account.name]);
+      return { revision: revisions.revision, quotas, next };
     }
-    quotas.push(account.quota(at.compactRevision));
+    quotas.push(account.quota(revisions.compactRevision));
     bytes += account.name.length;
   }
-  return { revision: at.revision, quotas, next: EMPTY_BYTES };
+  return { revision: revisions.revision, quotas, next: EMPTY_BYTES };
 }
 
-function* askedFor({ prefixes, users }: Accounts, { prefix, user, from }: QuotaQuery): Generator<Account> {
+function* matchingAccounts({ prefixes, users }: Accounts, { prefix, user, from }: QuotaQuery): Generator<Account> {
   const isAll = prefix.length === 0 && user === "";
-  const isAtUsers = from[0] === TAGS.user;
+  const isAtUsers = from[0] === PAGE_TOKEN_TAGS.user;
   const first = from.subarray(1);
   if (!isAtUsers && (isAll || prefix.length > 0))
     for (const account of prefixes.from(compareBytes(first, prefix) > 0 ? first : prefix)) {
       if (!equalBytes(account.name.subarray(0, prefix.length), prefix)) break;
       yield account;
     }
-  const named = users.get(utf8(user));
+  const userAccount = users.get(utf8(user));
   if (isAll) yield* users.from(isAtUsers ? first : EMPTY_BYTES);
-  else if (named !== undefined) yield named;
+  else if (userAccount !== undefined) yield userAccount;
 }
 
 function maySee({ access, caller }: Asker, { kind, name }: Account): boolean {

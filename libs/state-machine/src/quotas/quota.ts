@@ -1,18 +1,18 @@
 import { crc32, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 
-// All members decide by the numbers in this file. Another value needs a new cluster version.
+// The numbers in this file decide whether commands succeed, so they must be equal on all members. Changing one needs a new cluster version.
 
 export const QUOTAS_MAX = 20_000;
 export const QUOTA_PREFIX_BYTES_MAX = 1024;
 export const QUOTA_LIMIT_MAX = 2 ** 50;
-/** What a version in the history counts beside its key and value. It is about what its rows take. */
+/** The bytes that a version in the history counts besides its key and value. It is about the overhead of its rows. */
 export const VERSION_BYTES = 64;
 /** The default limit of history, as a multiple of the limit of bytes. */
 const HISTORY_PER_BYTE = 4;
 const HISTORY_BYTES_MIN = 16 * 1024;
 
-/** The limits in their stored order, with their names in the API and what may have them. */
+/** The limits in their stored order, with their names in the API and the kind of subject to which each applies. */
 const LIMITS = {
   bytes: { label: "bytes", of: "prefix" },
   keys: { label: "keys", of: "prefix" },
@@ -26,10 +26,10 @@ const LIMITS = {
 export type QuotaLimitName = keyof typeof LIMITS;
 export const QUOTA_LIMIT_NAMES = Object.keys(LIMITS) as readonly QuotaLimitName[];
 
-/** An absent limit doesn't limit. proto/api/v1/quotas.proto tells the meaning of each. */
+/** The limits of a quota. An absent one means unlimited. proto/api/v1/quotas.proto describes each. */
 export type QuotaLimits = { readonly [name in QuotaLimitName]?: number };
 
-/** What a quota is for. Exactly one of the two is not empty. */
+/** The prefix or the user to which a quota applies. Exactly one of the two is not empty. */
 export interface QuotaSubject {
   readonly prefix: Uint8Array;
   readonly user: string;
@@ -58,19 +58,19 @@ export type QuotaCommand =
   /** Counts some more keys of large prefixes. Only leaders propose it. */
   | { readonly action: "count" };
 
-/** An empty `prefix` and `user` ask for all quotas. */
+/** A query for quotas. An empty `prefix` and `user` select all of them. */
 export interface QuotaQuery extends QuotaSubject {
   readonly from: Uint8Array;
-  /** 0: as many as a page may have. */
+  /** The maximum number of quotas in the page. 0 means as many as a page may have. */
   readonly limit: number;
-  /** For gateways: only the quotas for which {@link isLiveQuota} holds, whoever asks. */
+  /** For gateways: returns only the quotas for which {@link isLiveQuota} is true, without a permission check. */
   readonly isLiveOnly: boolean;
 }
 
 export interface QuotaPage {
   readonly revision: Revision;
   readonly quotas: readonly Quota[];
-  /** Empty on the last page. */
+  /** The token of the next page. It is empty on the last page. */
   readonly next: Uint8Array;
 }
 
@@ -96,7 +96,7 @@ export function appliedLimits(limits: QuotaLimits): QuotaLimits {
   return { ...limits, historyBytes: Math.min(historyBytes, QUOTA_LIMIT_MAX) };
 }
 
-/** Tells why no state would accept the command. */
+/** Validates a command without looking at the state. Returns the reason if it is invalid. */
 export function faultOfQuotaCommand(command: QuotaCommand): string | undefined {
   if (command.action === "count") return undefined;
   const { prefix, user } = command;
@@ -106,19 +106,19 @@ export function faultOfQuotaCommand(command: QuotaCommand): string | undefined {
   if (prefix.length > QUOTA_PREFIX_BYTES_MAX)
     return `the prefix of a quota may have ${QUOTA_PREFIX_BYTES_MAX} bytes, and this one has ${prefix.length}`;
   return command.action === "set"
-    ? faultOfLimits(command.limits, user === "" ? "prefix" : "user")
+    ? validateLimits(command.limits, user === "" ? "prefix" : "user")
     : undefined;
 }
 
-function faultOfLimits(limits: QuotaLimits, subject: "prefix" | "user"): string | undefined {
-  const fits = (name: QuotaLimitName): boolean => ["both", subject].includes(LIMITS[name].of);
-  const fitting = QUOTA_LIMIT_NAMES.filter(fits).map((name) => LIMITS[name].label);
-  const given = QUOTA_LIMIT_NAMES.filter((name) => limits[name] !== undefined);
-  if (given.length === 0) return `the quota of a ${subject} needs one of these limits: ${fitting.join(", ")}`;
-  for (const name of given) {
+function validateLimits(limits: QuotaLimits, subject: "prefix" | "user"): string | undefined {
+  const appliesToSubject = (name: QuotaLimitName): boolean => ["both", subject].includes(LIMITS[name].of);
+  const applicableLabels = QUOTA_LIMIT_NAMES.filter(appliesToSubject).map((name) => LIMITS[name].label);
+  const setLimitNames = QUOTA_LIMIT_NAMES.filter((name) => limits[name] !== undefined);
+  if (setLimitNames.length === 0) return `the quota of a ${subject} needs one of these limits: ${applicableLabels.join(", ")}`;
+  for (const name of setLimitNames) {
     const { label } = LIMITS[name];
     const limit = limits[name]!;
-    if (!fits(name)) return `a ${subject} has no limit of ${label}, only of ${fitting.join(", ")}`;
+    if (!appliesToSubject(name)) return `a ${subject} has no limit of ${label}, only of ${applicableLabels.join(", ")}`;
     if (limit < 1) return `the limit of ${label} must be at least 1; for no limit, leave it out`;
     if (limit > QUOTA_LIMIT_MAX)
       return `the limit of ${label} may be at most ${QUOTA_LIMIT_MAX}; for no limit, leave it out`;
@@ -126,12 +126,12 @@ function faultOfLimits(limits: QuotaLimits, subject: "prefix" | "user"): string 
   return undefined;
 }
 
-/** True if it limits a rate or watchers. The replicated state can't decide those, so the services that see the requests do. */
+/** True if the quota limits a rate or the number of watchers. The state machine can't enforce such *live* limits, so the services that see the requests do. */
 export function isLiveQuota({ writeRate, requestRate, watchers }: QuotaLimits): boolean {
   return (writeRate ?? requestRate ?? watchers) !== undefined;
 }
 
-/** The sum of this number over all quotas tells whether two sets of live quotas are equal. 0 for other quotas. */
+/** Returns a digest of a live quota, and 0 for other quotas. The sum over all quotas shows whether two sets of live quotas are equal. */
 export function liveDigestOf({ prefix, user, limits }: QuotaDefinition): number {
   if (!isLiveQuota(limits)) return 0;
   return 1 + crc32(prefix, crc32(utf8([user, ...QUOTA_LIMIT_NAMES.map((name) => limits[name])].join())));

@@ -21,26 +21,26 @@ import {
 import { accountKey, encodeAccount, ownerKey, storedAccounts, storedOwners } from "./quota-rows";
 import type { CheckedStore } from "./write-check";
 
-/** The keys that one command counts, which takes some milliseconds. Another number needs a new cluster version. */
+/** How many keys one "count" command counts, which takes some milliseconds. Changing the number needs a new cluster version. */
 export const COUNTED_ROWS = 4000;
 
-/** Memory for a row on its way into a hash or a batch. */
-const KEYS = new ScratchMemory();
-const ROWS = new ScratchMemory();
+/** Scratch memory for the key and the row that are passed to a hash or a batch. */
+const KEY_SCRATCH = new ScratchMemory();
+const ROW_SCRATCH = new ScratchMemory();
 
 /** The quotas and their use. They are replicated state, and all are kept in memory. docs/internals/quotas.md explains them. */
 export class Quotas implements KeySizes {
   readonly prefixes = new PrefixTable<Account>();
   readonly users = new PrefixTable<Account>();
-  /** The sum of `liveDigestOf` over all quotas. */
+  /** The sum of `liveQuotaDigest` over all quotas. */
   liveDigest = 0;
-  /** A compaction up to here gives room to the prefixes that are short of it for history. It is advice, and members may differ. */
+  /** A compaction up to this revision would free history in the prefixes that are close to their history limit. It is only advisory, and may differ between members. */
   reliefRevision = 0 as Revision;
   readonly #owners = new Map<LeaseId, Account>();
   readonly #counting = new Set<Account>();
   /** A hash of the changes by the current entry; 0 without any. */
   #entryHash = 0;
-  /** What the batch has changed. */
+  /** The accounts that the current batch has changed. */
   readonly #changed = new Set<Account>();
   readonly #changedOwners = new Set<LeaseId>();
   readonly #removed = new Set<Account>();
@@ -54,9 +54,9 @@ export class Quotas implements KeySizes {
       this.#tableOf(account).set(account.name, account);
       this.liveDigest += liveDigestOf(account.definition);
       if (account.uncounted !== undefined) this.#counting.add(account);
-      this.#noteRelief(account, compactRevision);
+      this.#updateCompactionHint(account, compactRevision);
     }
-    for (const [id, user] of storedOwners(view)) this.#own(id, this.users.get(user)!);
+    for (const [id, user] of storedOwners(view)) this.#assignLease(id, this.users.get(user)!);
   }
 
   /** True while some prefix needs more "count" commands. */
@@ -64,7 +64,11 @@ export class Quotas implements KeySizes {
     return this.#counting.size > 0;
   }
 
-  /** @returns The quota that was set. */
+  /**
+   * Runs a quota command.
+   *
+   * @returns The quota that was set, an error, or `undefined` if another command has succeeded.
+   */
   change(
     command: QuotaCommand,
     store: CheckedStore,
@@ -73,15 +77,15 @@ export class Quotas implements KeySizes {
     const why = faultOfQuotaCommand(command);
     if (why !== undefined) return { code: "quota-invalid", why };
     if (command.action === "count") return void this.#count(store.view);
-    const known = this.#find(command);
+    const existing = this.#find(command);
     if (command.action === "remove") {
-      if (known !== undefined) return void this.#remove(known);
+      if (existing !== undefined) return void this.#remove(existing);
       return { code: "quota-not-found", prefix: copyOf(command.prefix), user: command.user };
     }
     if (command.user !== "" && !auth.users.has(command.user)) return { code: "user-not-found" };
-    if (known === undefined && this.prefixes.size + this.users.size >= QUOTAS_MAX)
+    if (existing === undefined && this.prefixes.size + this.users.size >= QUOTAS_MAX)
       return { code: "too-many-quotas" };
-    return this.#set(known ?? this.#open(command, store.view), command).quota(store.compactRevision);
+    return this.#set(existing ?? this.#createAccount(command, store.view), command).quota(store.compactRevision);
   }
 
   userDeleted(user: string): void {
@@ -89,29 +93,28 @@ export class Quotas implements KeySizes {
     if (account !== undefined) this.#remove(account);
   }
 
-  resized(key: Uint8Array, before: number, after: number, at: StoreRevisions): void {
+  resized(key: Uint8Array, before: number, after: number, revisions: StoreRevisions): void {
     for (let entry = this.prefixes.innermost(key); entry !== undefined; entry = entry.outer) {
       const account = entry.value;
       account.resized(key, before, after);
       if (before > 0)
-        account.history.add((at.revision + 1) as Revision, before + VERSION_BYTES, at.compactRevision);
+        account.history.add((revisions.revision + 1) as Revision, before + VERSION_BYTES, revisions.compactRevision);
       // Hashing the whole row would cost as much as the put.
       const { bytes, keys, overdraft, history } = account;
-      this.#entryHash = mixed(
-        mixed(mixed(this.#entryHash, bytes), keys),
-        overdraft + history.bytesAfter(at.compactRevision),
-      );
+      let hash = mixHash(this.#entryHash, bytes);
+      hash = mixHash(hash, keys);
+      this.#entryHash = mixHash(hash, overdraft + history.bytesAfter(revisions.compactRevision));
       this.#changed.add(account);
     }
   }
 
-  /** Counts a new lease against its user, unless the user has no room for it. */
+  /** Counts a new lease against its user's quota. Returns the error if the user is at the limit. */
   takeLease(id: LeaseId, user: string | undefined): QuotaExceededError | undefined {
     const account = user === undefined || this.users.size === 0 ? undefined : this.users.get(utf8(user));
     if (account?.limits.leases === undefined) return undefined;
     const use = account.leases?.size ?? 0;
     if (use >= account.limits.leases) return account.exceeded("leases", use, 1);
-    this.#own(id, account);
+    this.#assignLease(id, account);
     this.#changedOwners.add(id);
     return undefined;
   }
@@ -129,15 +132,15 @@ export class Quotas implements KeySizes {
     return hash;
   }
 
-  /** Puts the changes into `batch` and starts again. */
+  /** Puts the changes into `batch`, and resets the list of changes. */
   flush(batch: StateBatch, compactRevision: Revision): void {
     if (this.#changed.size + this.#changedOwners.size === 0) return;
     // Removals come first, because a later command may have set a quota of the same name.
-    for (const account of this.#removed) batch.del("meta", accountKey(account, KEYS));
+    for (const account of this.#removed) batch.del("meta", accountKey(account, KEY_SCRATCH));
     for (const account of this.#changed) {
       if (this.#removed.has(account)) continue;
-      batch.put("meta", accountKey(account, KEYS), encodeAccount(account, ROWS));
-      this.#noteRelief(account, compactRevision);
+      batch.put("meta", accountKey(account, KEY_SCRATCH), encodeAccount(account, ROW_SCRATCH));
+      this.#updateCompactionHint(account, compactRevision);
     }
     for (const id of this.#changedOwners) {
       const owner = this.#owners.get(id);
@@ -155,7 +158,7 @@ export class Quotas implements KeySizes {
     return user === "" ? this.prefixes.get(prefix) : this.users.get(utf8(user));
   }
 
-  #open({ prefix, user }: QuotaSubject, view: ReadView): Account {
+  #createAccount({ prefix, user }: QuotaSubject, view: ReadView): Account {
     const account =
       user === "" ? new Account("prefix", copyOf(prefix), {}) : new Account("user", utf8(user), {});
     this.#tableOf(account).set(account.name, account);
@@ -182,29 +185,30 @@ export class Quotas implements KeySizes {
     this.#removed.add(account);
   }
 
-  /** Goes by the table, because the order of `#counting` differs after a restart. */
+  /** Counts more keys of the unfinished prefixes. It iterates over the table, because the order of `#counting` differs after a restart. */
   #count(view: ReadView): void {
-    let left = this.countedRows;
+    let rowsLeft = this.countedRows;
     for (const account of this.prefixes.from(EMPTY_BYTES)) {
-      if (left <= 0 || !this.isCounting) return;
+      if (rowsLeft <= 0 || !this.isCounting) return;
       if (!this.#counting.has(account)) continue;
-      left -= account.count(view, left);
+      rowsLeft -= account.count(view, rowsLeft);
       if (account.uncounted === undefined) this.#counting.delete(account);
       this.#rowChanged(account);
     }
   }
 
   #rowChanged(account: Account): void {
-    this.#entryHash = crc32(encodeAccount(account, ROWS), crc32(accountKey(account, KEYS), this.#entryHash));
+    this.#entryHash = crc32(encodeAccount(account, ROW_SCRATCH), crc32(accountKey(account, KEY_SCRATCH), this.#entryHash));
     this.#changed.add(account);
   }
 
-  #own(id: LeaseId, account: Account): void {
-    (account.leases ??= new Set()).add(id);
+  #assignLease(id: LeaseId, account: Account): void {
+    account.leases ??= new Set();
+    account.leases.add(id);
     this.#owners.set(id, account);
   }
 
-  #noteRelief(account: Account, compactRevision: Revision): void {
+  #updateCompactionHint(account: Account, compactRevision: Revision): void {
     this.reliefRevision = Math.max(
       this.reliefRevision,
       account.reliefRevision(compactRevision) ?? 0,
@@ -213,6 +217,6 @@ export class Quotas implements KeySizes {
 }
 
 /** A step of FNV-1a, with 32 bits of a number in place of a byte. */
-function mixed(hash: number, number: number): number {
+function mixHash(hash: number, number: number): number {
   return Math.imul(hash ^ number, 0x0100_0193) >>> 0;
 }

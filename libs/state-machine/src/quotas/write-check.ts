@@ -22,7 +22,7 @@ export interface CheckedStore {
   readonly compactRevision: Revision;
 }
 
-/** Returns the refusal of the innermost prefix that has no room for the put. */
+/** Checks a put against the quotas of its prefixes, and returns the error of the longest prefix whose limit it exceeds. */
 export function refusalOfPut(
   prefixes: PrefixTable<Account>,
   store: CheckedStore,
@@ -40,14 +40,14 @@ export function refusalOfPut(
   return undefined;
 }
 
-/** Each prefix judges the sum of what the transaction does to it. Deleted keys are read only if the puts alone don't fit. */
+/** Checks a transaction against the quotas. For each prefix, the net effect of the whole transaction counts. Deleted keys are read only if the puts alone exceed a limit. */
 export function refusalOfTxn(
   prefixes: PrefixTable<Account>,
   store: CheckedStore,
   txn: TxnRequest,
   path: TxnPath,
 ): QuotaExceededError | undefined {
-  const { growths, deletions } = effectsOf(prefixes, store.view, txn, path);
+  const { growths, deletions } = computeUsageDeltas(prefixes, store.view, txn, path);
   for (const [account, growth] of growths) {
     let refusal = account.refusalOf(growth, store.compactRevision);
     if (refusal === undefined) continue;
@@ -65,7 +65,7 @@ export function refusalOfTxn(
   return undefined;
 }
 
-/** An API server writes with a transaction that has nothing but the put if its condition holds. */
+/** True if the transaction updates one Kubernetes object. An API server writes with a transaction whose success branch has only the put. */
 function putsOneObject({ success }: TxnRequest, path: TxnPath): boolean {
   const op = path[0] === true && success.length === 1 ? success[0] : undefined;
   return op?.kind === "put" && isKubernetesObject(op.request.value);
@@ -79,8 +79,8 @@ interface PutKey {
   written: number;
 }
 
-/** The growths leave out the stored keys in `deletions`. */
-function effectsOf(
+/** Computes how a transaction changes the usage of each prefix. The result doesn't yet subtract the stored keys in `deletions`. */
+function computeUsageDeltas(
   prefixes: PrefixTable<Account>,
   view: ReadView,
   txn: TxnRequest,
@@ -88,10 +88,10 @@ function effectsOf(
 ): { readonly growths: ReadonlyMap<Account, Growth>; readonly deletions: readonly KeyRange[] } {
   const puts = new Map<string, PutKey>();
   const deletions: KeyRange[] = [];
-  let step = 0;
-  const follow = ({ success, failure }: TxnRequest): void => {
-    for (const op of path[step++] === true ? success : failure) {
-      if (op.kind === "txn") follow(op.request);
+  let pathIndex = 0;
+  const visitTakenBranch = ({ success, failure }: TxnRequest): void => {
+    for (const op of path[pathIndex++] === true ? success : failure) {
+      if (op.kind === "txn") visitTakenBranch(op.request);
       else if (op.kind === "delete-range") {
         deletions.push(op.request);
         for (const put of puts.values()) if (rangeContains(op.request, put.key)) put.after = 0;
@@ -106,7 +106,7 @@ function effectsOf(
       }
     }
   };
-  follow(txn);
+  visitTakenBranch(txn);
 
   const growths = new Map<Account, Growth>();
   for (const { key, before: stored, after, written } of puts.values()) {
@@ -125,19 +125,19 @@ function effectsOf(
 /** The bytes of each key of the prefix that is in one of the ranges. The ranges may overlap. */
 function* deletedSizes(view: ReadView, prefix: Uint8Array, ranges: readonly KeyRange[]): Generator<number> {
   const end = afterPrefix(prefix);
-  let done = prefix;
-  for (const range of ranges.toSorted((one, other) => compareBytes(one.key, other.key))) {
-    const from = compareBytes(range.key, done) > 0 ? range.key : done;
-    const to = earlierOf(isSingleKey(range) ? successorOf(range.key) : upperEndOf(range), end);
+  let scannedUpTo = prefix;
+  for (const range of ranges.toSorted((a, b) => compareBytes(a.key, b.key))) {
+    const from = compareBytes(range.key, scannedUpTo) > 0 ? range.key : scannedUpTo;
+    const to = minRangeEnd(isSingleKey(range) ? successorOf(range.key) : upperEndOf(range), end);
     if (to !== undefined && compareBytes(from, to) >= 0) continue;
     using rows = view.scan("latest", from, to);
     for (let row = rows.next(); row !== undefined; row = rows.next()) yield liveBytesOf(row.key, row.value);
     if (to === undefined) return;
-    done = to;
+    scannedUpTo = to;
   }
 }
 
-/** `undefined`: no upper end. */
-function earlierOf(one: Uint8Array | undefined, other: Uint8Array | undefined): Uint8Array | undefined {
-  return one === undefined || (other !== undefined && compareBytes(other, one) < 0) ? other : one;
+/** Returns the lower of two range ends. `undefined` means no upper end. */
+function minRangeEnd(a: Uint8Array | undefined, b: Uint8Array | undefined): Uint8Array | undefined {
+  return a === undefined || (b !== undefined && compareBytes(b, a) < 0) ? b : a;
 }

@@ -1,7 +1,7 @@
 import type { MemberId } from "@quorate/raft";
 import type { ClusterMember, Membership } from "../membership/membership";
 
-/** The new cluster of a restored state. It must be the same for all its members. */
+/** Describes the new cluster that is bootstrapped from a restored state. It must be the same for all its members. */
 export interface Founding {
   readonly clusterId: bigint;
   readonly members: readonly ClusterMember[];
@@ -16,21 +16,21 @@ export interface Founding {
   readonly jumpAbove?: number | undefined;
 }
 
-/** All members vote. Former members never come back under their ids, and unfinished changes are dropped. */
+/** Returns the membership of the new cluster. All members vote. Former members count as removed, so they never come back under their ids, and unfinished changes are dropped. */
 export function foundedMembership(
   former: Membership,
   { clusterId, members, jumpAbove }: Founding,
 ): Membership {
-  const inOrder = members.toSorted((one, other) => (one.id < other.id ? -1 : 1));
+  const sortedMembers = members.toSorted((a, b) => (a.id < b.id ? -1 : 1));
   const ids = new Set(members.map(({ id }) => id));
-  const gone = new Set<MemberId>([...former.removed, ...former.members.map(({ id }) => id)]);
+  const formerIds = new Set<MemberId>([...former.removed, ...former.members.map(({ id }) => id)]);
   return {
     founded: true,
     clusterId,
     clusterVersion: former.clusterVersion,
-    members: inOrder,
-    removed: [...gone].filter((id) => !ids.has(id)).sort((one, other) => (one < other ? -1 : 1)),
-    configuration: { incoming: inOrder.map(({ id }) => id), outgoing: [], learners: [] },
+    members: sortedMembers,
+    removed: [...formerIds].filter((id) => !ids.has(id)).sort((a, b) => (a < b ? -1 : 1)),
+    configuration: { incoming: sortedMembers.map(({ id }) => id), outgoing: [], learners: [] },
     changes: [],
     ...(jumpAbove !== undefined && { jumpAbove }),
   };

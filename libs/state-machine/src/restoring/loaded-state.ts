@@ -12,7 +12,7 @@ import type { AppliedPosition, CommittedEntry } from "../types";
 import { hashOfVersion, type LoadingHash } from "./loading-hash";
 import type { RestoringStore } from "./restoring-store";
 
-/** A row that must be equal on all members, and that they can't make alike from their own data of etcd. */
+/** A row that must be equal on all members, but that they can't derive identically from their own etcd data. */
 export interface SharedRow {
   readonly column: "meta" | "lease";
   readonly key: Uint8Array;
@@ -64,7 +64,7 @@ export class LoadedState {
     batch.write({ sync: false });
   }
 
-  /** Covers the index, all readable versions, and which leases exist. Only before `seal` or `adopt`. */
+  /** Returns a hash over the index, all readable versions, and the ids of the leases. It may be called only before `seal` or `adopt`. */
   hash(): number {
     const { index, revision, compactRevision } = this.position;
     const versions = this.#hash.hashFrom(this.#store, compactRevision);
@@ -83,7 +83,7 @@ export class LoadedState {
     const position = { ...this.position, effectHash: seed };
     const batch = this.#store.batch();
     storePosition(batch, position);
-    this.#end(batch);
+    this.#finishLoading(batch);
     return this.#sharedRows();
   }
 
@@ -92,10 +92,10 @@ export class LoadedState {
     const batch = this.#store.batch();
     for (const { column, key } of this.#sharedRows()) batch.del(column, key);
     for (const { column, key, value } of rows) batch.put(column, key, value);
-    this.#end(batch);
+    this.#finishLoading(batch);
   }
 
-  #end(batch: ReturnType<RestoringStore["batch"]>): void {
+  #finishLoading(batch: ReturnType<RestoringStore["batch"]>): void {
     const { loadingRows } = this.options;
     this.#store.clearRange("meta", loadingRows, afterPrefix(loadingRows)!);
     // This sync also makes all writes before it durable.
@@ -116,16 +116,20 @@ export class LoadedState {
     return shared;
   }
 
-  /** @param stored The revision of the store, which doesn't have the events yet. */
-  #addToHash(events: readonly Event[], stored: Revision): void {
-    const known = new Map<string, number | undefined>();
+  /**
+   * Adds applied events to the hash.
+   *
+   * @param storedRevision The revision of the store, which doesn't have the events yet.
+   */
+  #addToHash(events: readonly Event[], storedRevision: Revision): void {
+    const currentHashes = new Map<string, number | undefined>();
     for (const { kind, main, kv, supersededRevision } of events) {
       const name = binaryString(kv.key);
-      const isStored = !known.has(name) && supersededRevision !== 0;
-      const ended = isStored ? this.#hashAt(kv.key, stored) : known.get(name);
-      const begun = kind === "put" ? hashOfVersion(kv) : undefined;
-      known.set(name, begun);
-      this.#hash.changed(main, ended, begun);
+      const isStored = !currentHashes.has(name) && supersededRevision !== 0;
+      const supersededHash = isStored ? this.#hashAt(kv.key, storedRevision) : currentHashes.get(name);
+      const newHash = kind === "put" ? hashOfVersion(kv) : undefined;
+      currentHashes.set(name, newHash);
+      this.#hash.changed(main, supersededHash, newHash);
     }
   }
 

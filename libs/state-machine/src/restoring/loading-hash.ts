@@ -12,8 +12,8 @@ import { writeLease } from "@quorate/lease";
 import type { KeyValue } from "@quorate/mvcc";
 import type { StateBatch, StateView } from "../columns";
 
-/*
- * Rows of `meta` while a store is loaded, one for each batch that ends versions:
+/**
+ * The rows of `meta` that exist while a store is loaded, one for each batch that supersedes versions:
  *
  *   "loading-ended", last revision (8)    for each revision: the revision (8), and the sum of the versions that ended before it (4)
  */
@@ -35,9 +35,9 @@ export function hashOfVersion({ key, value, createRevision, modRevision, version
 }
 
 export interface LoadingSums {
-  /** Of all current versions. */
+  /** The sum of the hashes of all current versions. */
   readonly current: number;
-  /** Of all versions that have ended. */
+  /** The sum of the hashes of all superseded versions, each with the revision that superseded it. */
   readonly ended: number;
 }
 
@@ -48,7 +48,7 @@ export interface LoadingSums {
 export class LoadingHash implements LoadingSums {
   current: number;
   ended: number;
-  /** For the next row. */
+  /** The records for the next row that `flush` writes. */
   #revisions: { readonly main: number; readonly endedBefore: number }[] = [];
 
   constructor({ current, ended }: LoadingSums) {
@@ -56,27 +56,27 @@ export class LoadingHash implements LoadingSums {
     this.ended = ended;
   }
 
-  /** A change at `main` ends one version and begins another. Either may be missing. */
-  changed(main: number, ended: number | undefined, begun: number | undefined): void {
-    this.current = (this.current + (begun ?? 0) - (ended ?? 0)) >>> 0;
-    if (ended === undefined) return;
+  /** Records a change at revision `main`, which supersedes one version and creates another. Either hash may be missing. */
+  changed(main: number, supersededHash: number | undefined, newHash: number | undefined): void {
+    this.current = (this.current + (newHash ?? 0) - (supersededHash ?? 0)) >>> 0;
+    if (supersededHash === undefined) return;
     if (this.#revisions.at(-1)?.main !== main) this.#revisions.push({ main, endedBefore: this.ended });
-    this.ended = (this.ended + ended + (main >>> 0)) >>> 0;
+    this.ended = (this.ended + supersededHash + (main >>> 0)) >>> 0;
   }
 
-  /** A current version is removed as if it had never been there. */
-  forgotten(version: number): void {
-    this.current = (this.current - version) >>> 0;
+  /** Removes the hash of a current version, as if that version had never existed. */
+  forgotten(versionHash: number): void {
+    this.current = (this.current - versionHash) >>> 0;
   }
 
-  /** Must come between two revisions. */
+  /** Writes the pending records as one row. It must be called between two revisions. */
   flush(batch: StateBatch): void {
     const last = this.#revisions.at(-1);
     if (last === undefined) return;
     const row = new Uint8Array(this.#revisions.length * RECORD_BYTES);
-    for (const [at, { main, endedBefore }] of this.#revisions.entries()) {
-      writeUint64(row, at * RECORD_BYTES, main);
-      writeUint32(row, at * RECORD_BYTES + 8, endedBefore);
+    for (const [index, { main, endedBefore }] of this.#revisions.entries()) {
+      writeUint64(row, index * RECORD_BYTES, main);
+      writeUint32(row, index * RECORD_BYTES + 8, endedBefore);
     }
     batch.put("meta", rowKey(last.main), row);
     this.#revisions = [];
@@ -86,9 +86,9 @@ export class LoadingHash implements LoadingSums {
   hashFrom(view: StateView, compactRevision: number): number {
     using rows = view.scan("meta", rowKey(compactRevision + 1), afterPrefix(PREFIX));
     const row = rows.next()?.value;
-    let at = 0;
-    while (row !== undefined && readUint64(row, at) <= compactRevision) at += RECORD_BYTES;
-    const endedBefore = row === undefined ? this.ended : readUint32(row, at + 8);
+    let offset = 0;
+    while (row !== undefined && readUint64(row, offset) <= compactRevision) offset += RECORD_BYTES;
+    const endedBefore = row === undefined ? this.ended : readUint32(row, offset + 8);
     const sums = new Uint8Array(8);
     writeUint32(sums, 0, this.current);
     writeUint32(sums, 4, (this.ended - endedBefore) >>> 0);

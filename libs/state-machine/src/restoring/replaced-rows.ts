@@ -5,14 +5,11 @@ import { ALL_RECORDS, isRecordKey } from "../lease-rows";
 import { QUOTA_ROWS } from "../quotas/quota-rows";
 import type { RestoredRows, RestoringStore } from "./restoring-store";
 
-const LEASES_HELD_MAX = 100_000;
+const BUFFERED_LEASES_MAX = 100_000;
 
 type Rows = Map<string, { readonly key: Uint8Array; readonly value: Uint8Array }>;
 
-/**
- * The rows of `meta` and `lease` in incremental backups. They have no history, so only the last backup's count. They wait in memory,
- * because a day of continuous backup would otherwise write and delete them 86,400 times.
- */
+/** Buffers the rows of `meta` and `lease` from incremental backups. These rows have no history, so only those of the last backup matter. They are kept in memory, because restoring a day of continuous backup would otherwise write and delete them 86,400 times. */
 export class ReplacedRows {
   #meta: Rows = new Map();
   /** A lease that has ended has an empty value, until `flush`. */
@@ -21,7 +18,7 @@ export class ReplacedRows {
   #hasAllLeases = false;
   #isLeaseListOpen = false;
 
-  /** Has the rows of `meta` of the current backup. */
+  /** A view of the current backup's rows of `meta`. */
   readonly view: Pick<StateView, "get"> = {
     get: (_column, key) => this.#meta.get(binaryString(key))?.value,
   };
@@ -29,27 +26,32 @@ export class ReplacedRows {
   constructor(private readonly store: RestoringStore) {}
 
   beginBackup(): void {
-    if (this.#leases.size > LEASES_HELD_MAX) this.flush();
+    if (this.#leases.size > BUFFERED_LEASES_MAX) this.flush();
     this.#meta = new Map();
     this.#isLeaseListOpen = false;
   }
 
-  /** @param rows Of `meta`, `lease` or `CHANGED_LEASES`. */
+  /**
+   * Adds rows of `meta`, `lease` or `CHANGED_LEASES`.
+   *
+   * @param rows Of `meta`, `lease` or `CHANGED_LEASES`.
+   */
   add({ column, keys, values }: RestoredRows): void {
     if (column === "lease" && !this.#isLeaseListOpen) {
       this.#leases = new Map();
-      this.#hasAllLeases = this.#isLeaseListOpen = true;
+      this.#isLeaseListOpen = true;
+      this.#hasAllLeases = true;
     }
-    for (const [at, key] of keys.entries()) {
-      const value = values[at]!;
+    for (const [index, key] of keys.entries()) {
+      const value = values[index]!;
       // The keys of each lease are attached again at the end of a restore.
-      if (column !== "meta" && isRecordKey(key)) set(this.#leases, key, value);
+      if (column !== "meta" && isRecordKey(key)) setCopy(this.#leases, key, value);
       if (column === "meta" && !isRowOfMember(column, key))
-        set(this.#meta, key, withoutTokenKey(column, key, value));
+        setCopy(this.#meta, key, withoutTokenKey(column, key, value));
     }
   }
 
-  /** Writes the rows that are waiting. */
+  /** Writes the buffered rows. */
   flush(): void {
     const { store } = this;
     if (this.#meta.size === 0) return;
@@ -68,6 +70,6 @@ export class ReplacedRows {
 }
 
 /** Copies the row, which would otherwise keep its whole chunk in memory. */
-function set(rows: Rows, key: Uint8Array, value: Uint8Array): void {
+function setCopy(rows: Rows, key: Uint8Array, value: Uint8Array): void {
   rows.set(binaryString(key), { key: copyOf(key), value: value.length === 0 ? EMPTY_BYTES : copyOf(value) });
 }

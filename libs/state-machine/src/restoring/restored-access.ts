@@ -5,7 +5,7 @@ import { QUOTA_ROWS, quotaInRow } from "../quotas/quota-rows";
 import { storeUncounted } from "./restored-quotas";
 import type { RestoredRows, RestoringStore } from "./restoring-store";
 
-/** Who may do what, and how much: users, roles and quotas. They have no history. */
+/** The users, roles and quotas of a store. They have no history. */
 export interface Access {
   readonly auth: AuthState;
   readonly quotas: readonly QuotaDefinition[];
@@ -13,14 +13,18 @@ export interface Access {
 
 export const NO_ACCESS: Access = { auth: NO_AUTH, quotas: [] };
 
-/** Adds what some rows of `meta` say. @throws {UnsupportedVersionError} A newer build wrote them. */
+/**
+ * Adds the users, roles and quotas from some rows of `meta`.
+ *
+ * @throws {UnsupportedVersionError} A newer build wrote them.
+ */
 export function withAccessRows(access: Access, { keys, values }: RestoredRows): Access {
-  const [auth = access.auth] = keys.flatMap((key, at) => authInRow(key, values[at]!) ?? []);
-  const quotas = keys.flatMap((key, at) => quotaInRow(key, values[at]!) ?? []);
+  const [auth = access.auth] = keys.flatMap((key, index) => authInRow(key, values[index]!) ?? []);
+  const quotas = keys.flatMap((key, index) => quotaInRow(key, values[index]!) ?? []);
   return { auth, quotas: [...access.quotas, ...quotas] };
 }
 
-/** The quotas must be counted afterwards. The restored leases then count against no user's. */
+/** Replaces the store's users, roles and quotas. The quotas must be counted afterwards. The restored leases then count against no user's quota. */
 export function replaceAccess(store: RestoringStore, { auth, quotas }: Access): void {
   store.clearRange("meta", QUOTA_ROWS.from, QUOTA_ROWS.to);
   const batch = store.batch();

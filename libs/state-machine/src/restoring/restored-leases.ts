@@ -18,7 +18,7 @@ const BATCH_ROWS = 1000;
  */
 export function* repairLeases(store: RestoringStore, sequence: number): Generator<void, void> {
   store.clearRange("lease", ALL_ATTACHMENTS.from, ALL_ATTACHMENTS.to);
-  const missing = { ttlSeconds: RESTORED_LEASE_TTL_SECONDS, sequence, remainingSeconds: 0 };
+  const missingLeaseFields = { ttlSeconds: RESTORED_LEASE_TTL_SECONDS, sequence, remainingSeconds: 0 };
   let batch = store.batch();
   let rowsInBatch = 0;
   using rows = store.scan("latest", EMPTY_BYTES, undefined, { expect: Infinity });
@@ -29,7 +29,7 @@ export function* repairLeases(store: RestoringStore, sequence: number): Generato
     batch.put("lease", attachmentKey(lease, row.key), EMPTY_BYTES);
     const record = recordKey(lease);
     if (store.get("lease", record) === undefined)
-      batch.put("lease", record, encodeRecord({ id: lease, ...missing }));
+      batch.put("lease", record, encodeRecord({ id: lease, ...missingLeaseFields }));
     rowsInBatch += 1;
     if (rowsInBatch < BATCH_ROWS) continue;
     batch.write({ sync: false });

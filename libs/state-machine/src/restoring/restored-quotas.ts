@@ -6,7 +6,7 @@ import type { QuotaDefinition } from "../quotas/quota";
 import { accountKey, encodeAccount, storedAccounts } from "../quotas/quota-rows";
 import { STEP_ROWS, type RestoringStore } from "./restoring-store";
 
-/** Counts the use of all prefixes again. A backup has it as of its end, and the keys may be those of an earlier revision. */
+/** Recounts the usage of all prefixes. A backup has the usage as of its end, but the restored keys may be those of an earlier revision. */
 export function* recountQuotas(store: RestoringStore, revision: Revision): Generator<void, void> {
   const keys = new ScratchMemory();
   const rows = new ScratchMemory();
@@ -21,7 +21,7 @@ export function* recountQuotas(store: RestoringStore, revision: Revision): Gener
   batch.write({ sync: false });
 }
 
-/** Stores quotas without their use. The first leader has their keys counted, as for new ones. */
+/** Stores quotas without their usage. The first leader has their keys counted, as for new quotas. */
 export function storeUncounted(batch: StateBatch, quotas: readonly QuotaDefinition[]): void {
   const keys = new ScratchMemory();
   const rows = new ScratchMemory();

@@ -1,6 +1,6 @@
 import type { StateColumn, StateBatch, StateView } from "../columns";
 
-/** The rows that a restore goes through before other work of the process gets a turn. */
+/** How many rows a restore processes before it yields to other work of the process. */
 export const STEP_ROWS = 250;
 
 /** A store that nothing else uses during the restore. Writes are visible at once. */

@@ -48,7 +48,7 @@ export interface LoadedPosition {
   }[];
   readonly alarms: readonly Alarm[];
   readonly auth: AuthState;
-  /** Only a snapshot of Quorate has them. */
+  /** The quotas. Only a snapshot that Quorate wrote has them. */
   readonly quotas?: readonly QuotaDefinition[];
 }
 
@@ -64,56 +64,56 @@ export interface StateLoaderOptions {
 const LOADED_FORMAT = 3;
 const LOADED_LAYOUT: ValueLayout = { inlineBytesMax: 1024, updatedInlineBytesMax: 1024, linksValues: false };
 
-export interface LoadOptions<Note> {
-  /** The highest that etcd has had so far. */
+export interface LoadOptions<Progress> {
+  /** The highest compact revision that etcd has had so far. */
   readonly compactRevision: Revision;
   /** A compaction of etcd may have taken away changes of keys that are loaded already. */
   readonly hasGaps: boolean;
-  readonly note: Note;
+  readonly note: Progress;
 }
 
-/** A row of `meta`, in JSON. The keys of the other rows that exist only during the loading begin alike. */
-const LOADING = utf8("loading");
+/** The key of a JSON row of `meta` with the loader's state. It is also the prefix of all other rows that exist only during the loading. */
+const LOADING_ROW_KEY = utf8("loading");
 
-interface LoadingRow<Note> extends LoadingSums {
+interface LoadingRow<Progress> extends LoadingSums {
   readonly storedBytes: number;
-  readonly note: Note | undefined;
+  readonly note: Progress | undefined;
 }
 
 /**
  * Fills a store with the contents of an etcd store, so that revisions, versions and leases stay the same:
  *
  * ```text
- *   load(…), forget(…), compactStep(…) …      finish(…)
+ *   load(…), removeKeys(…), compactStep(…) …      finish(…)
  * ```
  *
  * Each call before `finish` writes one batch, so another loader can go on with the store after a crash. `finish` reads no keys.
  *
- * @template Note How far the caller has come. It is stored in JSON, in the same batch as the changes.
+ * @template Progress The caller's resume point. It is stored in JSON, in the same batch as the changes.
  */
-export class StateLoader<Note> {
+export class StateLoader<Progress> {
   readonly #store: RestoringStore;
   readonly #options: StateLoaderOptions;
   readonly #layout: ValueLayout;
   readonly #hash: LoadingHash;
   #storedBytes: number;
-  #note: Note | undefined;
+  #progress: Progress | undefined;
 
-  /** @param store Must be empty, or have a note. */
+  /** @param store Must be empty, or have the progress of an unfinished loading. */
   constructor(options: StateLoaderOptions, { store }: { readonly store: RestoringStore }) {
     this.#store = store;
     this.#options = options;
     this.#layout = options.layout ?? LOADED_LAYOUT;
-    const text = store.get("meta", LOADING);
-    const row = text && (JSON.parse(textOf(text)) as LoadingRow<Note>);
+    const text = store.get("meta", LOADING_ROW_KEY);
+    const row = text && (JSON.parse(textOf(text)) as LoadingRow<Progress>);
     this.#hash = new LoadingHash(row ?? { current: 0, ended: 0 });
     this.#storedBytes = row?.storedBytes ?? 0;
-    this.#note = row?.note;
+    this.#progress = row?.note;
   }
 
-  /** `undefined`: nothing was loaded, or the loading was finished. */
-  get note(): Note | undefined {
-    return this.#note;
+  /** The caller's last stored progress; `undefined` if nothing was loaded, or the loading has finished. */
+  get note(): Progress | undefined {
+    return this.#progress;
   }
 
   /** The sum of `hashOfVersion` over the current versions, modulo 2^32. */
@@ -122,8 +122,8 @@ export class StateLoader<Note> {
   }
 
   /** Loads the next changes of etcd's history: whole revisions, in order. */
-  load(given: readonly LoadedChange[], { compactRevision, hasGaps, note }: LoadOptions<Note>): void {
-    const changes = hasGaps ? this.#closeGaps(given) : given;
+  load(etcdChanges: readonly LoadedChange[], { compactRevision, hasGaps, note: progress }: LoadOptions<Progress>): void {
+    const changes = hasGaps ? this.#closeGaps(etcdChanges) : etcdChanges;
     const batch = this.#store.batch();
     const session = new LoadingSession(
       { compactRevision, layout: this.#layout },
@@ -132,14 +132,14 @@ export class StateLoader<Note> {
     session.prefetch(changes.map(({ kv }) => kv.key));
     for (const change of changes) {
       const { kind, main, kv } = change;
-      const ended = session.load(change);
-      const begun = kind === "put" ? kv : undefined;
-      this.#hash.changed(main, ended && hashOfVersion(ended), begun && hashOfVersion(begun));
-      this.#move(batch, kv.key, ended?.lease ?? NO_LEASE, begun?.lease ?? NO_LEASE);
+      const superseded = session.load(change);
+      const created = kind === "put" ? kv : undefined;
+      this.#hash.changed(main, superseded && hashOfVersion(superseded), created && hashOfVersion(created));
+      this.#moveToLease(batch, kv.key, superseded?.lease ?? NO_LEASE, created?.lease ?? NO_LEASE);
     }
     this.#storedBytes += session.flush();
     this.#hash.flush(batch);
-    this.#note = note;
+    this.#progress = progress;
     this.#write(batch);
   }
 
@@ -149,11 +149,11 @@ export class StateLoader<Note> {
     const batch = this.#store.batch();
     const compaction = loadCompaction(this.#store);
     for (const key of keys) {
-      const gone = forgetKey({ view: this.#store, batch }, key, compaction);
-      if (gone === undefined) continue;
-      this.#storedBytes -= gone.freedBytes;
-      this.#hash.forgotten(hashOfVersion(gone.kv));
-      this.#move(batch, key, gone.kv.lease, NO_LEASE);
+      const removed = forgetKey({ view: this.#store, batch }, key, compaction);
+      if (removed === undefined) continue;
+      this.#storedBytes -= removed.freedBytes;
+      this.#hash.forgotten(hashOfVersion(removed.kv));
+      this.#moveToLease(batch, key, removed.kv.lease, NO_LEASE);
     }
     this.#write(batch);
   }
@@ -177,9 +177,9 @@ export class StateLoader<Note> {
     return progress.done < compactRevision;
   }
 
-  /** Stores a note, and makes everything before it durable. */
-  sync(note: Note): void {
-    this.#note = note;
+  /** Stores the caller's progress, and makes everything before it durable. */
+  sync(progress: Progress): void {
+    this.#progress = progress;
     this.#write(this.#store.batch(), true);
   }
 
@@ -187,7 +187,7 @@ export class StateLoader<Note> {
   versionsOf(keys: readonly Uint8Array[]): (StoredVersion | undefined)[] {
     return this.#store
       .getMany("latest", keys)
-      .map((row, at) => row && versionInLatest(keys[at]!, copyOf(row)));
+      .map((row, index) => row && versionInLatest(keys[index]!, copyOf(row)));
   }
 
   /** The current versions from the key `from` to before `to`. Large values are not read. */
@@ -205,7 +205,7 @@ export class StateLoader<Note> {
   /** Ends the loading. After a crash before the state is sealed, the store must be deleted. */
   finish({ position, membership, leases, alarms, auth, quotas = [] }: LoadedPosition): LoadedState {
     const batch = this.#store.batch();
-    batch.del("meta", LOADING);
+    batch.del("meta", LOADING_ROW_KEY);
     for (const lease of leases)
       batch.put("lease", recordKey(lease.id), encodeRecord({ ...lease, sequence: position.index }));
     this.#detachFromMissing(batch, new Set(leases.map(({ id }) => id)));
@@ -219,36 +219,35 @@ export class StateLoader<Note> {
     for (const alarm of alarms) active.change({ action: "activate", ...alarm });
     active.flush(batch);
     batch.write({ sync: false });
-    this.#note = undefined;
+    this.#progress = undefined;
     return new LoadedState(
-      { layout: this.#options.layout, loadingRows: LOADING },
+      { layout: this.#options.layout, loadingRows: LOADING_ROW_KEY },
       { store: this.#store, hash: this.#hash },
     );
   }
 
   /**
-   * A put that doesn't follow the known version of its key shows that this version has ended in a gap. It must not stay readable until
-   * the put, so it goes, as it did in etcd.
+   * Handles gaps that a compaction has left in etcd's history. A put that doesn't follow the known version of its key shows that this version was superseded in a gap. It must not stay readable until the put, so it is removed, as it was in etcd.
    *
    * @returns The changes without those before a gap of their key.
    */
   #closeGaps(changes: readonly LoadedChange[]): readonly LoadedChange[] {
     const stored = this.versionsOf(changes.map(({ kv }) => kv.key));
-    const known = new Map<string, Pick<KeyValue, "createRevision" | "version"> | undefined>();
-    const gaps = new Map<string, number>();
-    for (const [at, { kind, kv }] of changes.entries()) {
+    const lastVersions = new Map<string, Pick<KeyValue, "createRevision" | "version"> | undefined>();
+    const gapIndexByKey = new Map<string, number>();
+    for (const [index, { kind, kv }] of changes.entries()) {
       const name = binaryString(kv.key);
-      const before = known.has(name) ? known.get(name) : stored[at];
-      known.set(name, kind === "put" ? kv : undefined);
+      const before = lastVersions.has(name) ? lastVersions.get(name) : stored[index];
+      lastVersions.set(name, kind === "put" ? kv : undefined);
       if (kind === "delete" || before === undefined) continue;
       if (kv.createRevision !== before.createRevision || kv.version !== before.version + 1)
-        gaps.set(name, at);
+        gapIndexByKey.set(name, index);
     }
-    this.forget([...gaps.values()].map((at) => changes[at]!.kv.key));
-    return changes.filter(({ kv }, at) => at >= (gaps.get(binaryString(kv.key)) ?? 0));
+    this.forget([...gapIndexByKey.values()].map((index) => changes[index]!.kv.key));
+    return changes.filter(({ kv }, index) => index >= (gapIndexByKey.get(binaryString(kv.key)) ?? 0));
   }
 
-  #move(batch: StateBatch, key: Uint8Array, from: LeaseId, to: LeaseId): void {
+  #moveToLease(batch: StateBatch, key: Uint8Array, from: LeaseId, to: LeaseId): void {
     if (from === to) return;
     if (from !== NO_LEASE) batch.del("lease", attachmentKey(from, key));
     if (to !== NO_LEASE) batch.put("lease", attachmentKey(to, key), EMPTY_BYTES);
@@ -256,7 +255,7 @@ export class StateLoader<Note> {
     this.#storedBytes += attachments * (ATTACHMENT_BYTES + key.length);
   }
 
-  /** As in etcd, a key stays for ever if its lease is missing. Of a lease that exists, few rows are read. */
+  /** Detaches the keys whose lease doesn't exist. As in etcd, such a key never expires. The attachments of existing leases are skipped by a seek. */
   #detachFromMissing(batch: StateBatch, leases: ReadonlySet<LeaseId>): void {
     using rows = this.#store.scan("lease", ALL_ATTACHMENTS.from, ALL_ATTACHMENTS.to, { keysOnly: true });
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
@@ -272,8 +271,8 @@ export class StateLoader<Note> {
 
   #write(batch: ReturnType<RestoringStore["batch"]>, sync = false): void {
     const { current, ended } = this.#hash;
-    const row: LoadingRow<Note> = { current, ended, storedBytes: this.#storedBytes, note: this.#note };
-    batch.put("meta", LOADING, utf8(JSON.stringify(row)));
+    const row: LoadingRow<Progress> = { current, ended, storedBytes: this.#storedBytes, note: this.#progress };
+    batch.put("meta", LOADING_ROW_KEY, utf8(JSON.stringify(row)));
     batch.write({ sync });
   }
 }

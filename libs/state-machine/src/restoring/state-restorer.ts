@@ -36,12 +36,12 @@ import { repairLeases } from "./restored-leases";
 import { recountQuotas } from "./restored-quotas";
 import { STEP_ROWS, type RestoredRows, type RestoringStore } from "./restoring-store";
 
-/** So many changes are replayed at once, in some milliseconds. A single transaction may be larger. */
-const REPLAY = { changes: 2000, bytes: 4 * 1024 * 1024 };
+/** How many changes are replayed at once, which takes some milliseconds. A single transaction may be larger. */
+const REPLAY_LIMITS = { changes: 2000, bytes: 4 * 1024 * 1024 };
 
-/** `finish` rewrites them, so their size is counted afterwards. */
+/** The columns that `finish` rewrites, so that their size is counted afterwards. */
 const REPAIRED_COLUMNS: readonly StateColumn[] = ["lease"];
-const COUNTED_ON_THE_WAY = DATA_COLUMNS.filter((column) => !REPAIRED_COLUMNS.includes(column));
+const INCREMENTALLY_COUNTED_COLUMNS = DATA_COLUMNS.filter((column) => !REPAIRED_COLUMNS.includes(column));
 
 /** The backups don't make up the requested state. */
 export class RestoreError extends Error {
@@ -52,7 +52,7 @@ export class RestoreError extends Error {
 export interface StateRestorerOptions {
   /** The requested revision. */
   readonly target: number;
-  /** Takes the place of the users, roles and quotas of the last backup. */
+  /** If set, replaces the users, roles and quotas of the last backup. */
   readonly access?: Access | undefined;
   /** See `StateMachineOptions`. */
   readonly layout?: ValueLayout;
@@ -80,13 +80,13 @@ export class StateRestorer {
   #kind: "full" | "incremental" | undefined;
   #revision = 0 as Revision;
   /** The revision at which the current backup began. */
-  #since = 0 as Revision;
+  #backupStartRevision = 0 as Revision;
   /** The changes that wait for their replay, and the size of their rows. */
   #changes: Event[] = [];
   #changedBytes = 0;
   /** The revision that the store has, without `#changes`. */
   #storedRevision = 0 as Revision;
-  /** The size of {@link COUNTED_ON_THE_WAY}, which saves a pass over all rows. `undefined`: unknown. */
+  /** The size of {@link INCREMENTALLY_COUNTED_COLUMNS}, which saves a pass over all rows. `undefined`: unknown. */
   #countedBytes: number | undefined = 0;
 
   /** @param store Must be empty. */
@@ -105,7 +105,7 @@ export class StateRestorer {
     invariant(this.#kind === undefined, "one backup ends before the next begins");
     invariant((kind === "full") === (this.#revision === 0), "a full backup comes first, and only one");
     this.#kind = kind;
-    this.#since = this.#revision;
+    this.#backupStartRevision = this.#revision;
     this.#replaced.beginBackup();
   }
 
@@ -123,11 +123,11 @@ export class StateRestorer {
     const { inIncrementalBackups } = COLUMN_USES[column];
     if (this.#kind === "full") {
       const batch = this.#store.batch();
-      for (const [at, key] of keys.entries())
-        batch.put(column, key, withoutTokenKey(column, key, values[at]!));
+      for (const [index, key] of keys.entries())
+        batch.put(column, key, withoutTokenKey(column, key, values[index]!));
       batch.write({ sync: false });
       if (column === "meta") loadFormat(this.#store); // refuses a newer one
-      if (COUNTED_ON_THE_WAY.includes(column)) this.#grown(bytesOf(keys) + bytesOf(values));
+      if (INCREMENTALLY_COUNTED_COLUMNS.includes(column)) this.#addCountedBytes(totalLength(keys) + totalLength(values));
       return;
     }
     if (inIncrementalBackups === "all") {
@@ -139,7 +139,7 @@ export class StateRestorer {
       throw new RestoreError(
         `An incremental backup has rows of the column "${column}", which belong only in full ones`,
       );
-    for (const [at, key] of keys.entries()) this.#addChanges(key, values[at]!);
+    for (const [index, key] of keys.entries()) this.#addChanges(key, values[index]!);
   }
 
   /** @throws {RestoreError} Rows are missing. */
@@ -151,14 +151,13 @@ export class StateRestorer {
   }
 
   /**
-   * Repairs leases, finishes the compaction, and applies `founding` if the state is for a new cluster. It yields between steps, so
-   * that a backup agent can go on with its backups while it verifies.
+   * Repairs leases, finishes the compaction, and applies `bootstrap` if the state is for a new cluster. It yields between steps, so that a backup agent can continue its backups while it verifies one.
    *
-   * @param compactionWork Of one step of the compaction. Each step reads more than it needs, so large ones take a third of the time.
+   * @param compactionWork The work of one compaction step. Each step reads more than it needs, so large steps take a third of the time.
    * @returns The position of the state.
    * @throws {RestoreError} The backups don't lead to the requested revision.
    */
-  *finish(founding?: Founding, compactionWork = STEP_ROWS): Generator<void, AppliedPosition> {
+  *finish(bootstrap?: Founding, compactionWork = STEP_ROWS): Generator<void, AppliedPosition> {
     const store = this.#store;
     this.flush();
     if (this.#revision !== this.#target)
@@ -174,7 +173,7 @@ export class StateRestorer {
     yield* repairLeases(store, before.index);
     if (this.#access !== undefined) replaceAccess(store, this.#access);
     yield* recountQuotas(store, this.#target);
-    const revision = (this.#target + (founding?.bumpRevision ?? 0)) as Revision;
+    const revision = (this.#target + (bootstrap?.bumpRevision ?? 0)) as Revision;
     if (revision > RESTORED_REVISION_MAX)
       throw new RestoreError(
         `Cannot raise revision ${this.#target} by ${revision - this.#target}: above ${RESTORED_REVISION_MAX} the cluster could run out of revisions`,
@@ -182,23 +181,23 @@ export class StateRestorer {
     const isBumped = revision > this.#target;
     const position: AppliedPosition = {
       index: before.index,
-      term: founding === undefined ? before.term : FIRST_TERM,
+      term: bootstrap === undefined ? before.term : FIRST_TERM,
       revision,
       compactRevision: isBumped ? revision : before.compactRevision,
-      effectHash: founding?.seed ?? before.effectHash,
+      effectHash: bootstrap?.seed ?? before.effectHash,
     };
     this.#write((batch) => {
       storeFormat(batch, STATE_FORMAT);
       storePosition(batch, position);
-      if (founding !== undefined) storeMembership(batch, foundedMembership(membership, founding));
+      if (bootstrap !== undefined) storeMembership(batch, foundedMembership(membership, bootstrap));
       // The size is counted again below. The alarms belong to former members.
       batch.del("meta", utf8("size"));
       for (const key of this.#alarmKeys()) batch.del("meta", key);
     });
     const storedBytes = yield* this.#storedBytes();
     const machine = new StateMachine({ layout: this.#layout, storedBytes }, { view: store });
-    let isMore = true;
-    while (isMore) yield this.#write((batch) => (isMore = machine.compactStep(batch, compactionWork)));
+    let hasMoreSteps = true;
+    while (hasMoreSteps) yield this.#write((batch) => (hasMoreSteps = machine.compactStep(batch, compactionWork)));
     const batch = store.batch();
     storeStoredBytes(batch, machine.condition.storedBytes);
     // This sync also makes all writes before it durable.
@@ -228,12 +227,13 @@ export class StateRestorer {
     return this.#countedBytes + (yield* countStoredBytesInSteps(this.#store, STEP_ROWS, REPAIRED_COLUMNS));
   }
 
-  #grown(bytes: number): void {
+  #addCountedBytes(bytes: number): void {
     if (this.#countedBytes !== undefined) this.#countedBytes += bytes;
   }
 
   #endFull({ revision, compactRevision }: AppliedPosition): void {
-    this.#revision = this.#storedRevision = Math.min(revision, this.#target) as Revision;
+    this.#storedRevision = Math.min(revision, this.#target) as Revision;
+    this.#revision = this.#storedRevision;
     if (revision < this.#target) return;
     if (this.#target < compactRevision)
       throw new RestoreError(
@@ -254,8 +254,8 @@ export class StateRestorer {
   #addChanges(key: Uint8Array, row: Uint8Array): void {
     // Copied, because a view would keep the whole chunk in memory.
     for (const event of decodeEventRow(key, copyOf(row))) {
-      if (event.main <= this.#since || event.main > this.#target) continue;
-      const isFull = this.#changes.length >= REPLAY.changes || this.#changedBytes >= REPLAY.bytes;
+      if (event.main <= this.#backupStartRevision || event.main > this.#target) continue;
+      const isFull = this.#changes.length >= REPLAY_LIMITS.changes || this.#changedBytes >= REPLAY_LIMITS.bytes;
       if (event.sub === 0 && isFull) this.#replay();
       this.#changes.push(event);
       this.#revision = event.main;
@@ -263,7 +263,7 @@ export class StateRestorer {
     if (this.#changes.length > 0) this.#changedBytes += row.length;
   }
 
-  /** Many changes at once, because one lookup of many keys costs far less than one for each. */
+  /** Replays the buffered changes together, because one lookup of many keys costs far less than one for each. */
   #replay(): void {
     const changes = this.#changes;
     if (changes.length === 0) return;
@@ -275,7 +275,7 @@ export class StateRestorer {
     );
     session.prefetch(changes.map(({ kv }) => kv.key));
     for (const change of changes) session.replay(change);
-    this.#write((batch) => this.#grown(session.flush(batch)));
+    this.#write((batch) => this.#addCountedBytes(session.flush(batch)));
     this.#storedRevision = session.revision;
   }
 
@@ -293,7 +293,7 @@ export class StateRestorer {
   }
 }
 
-function bytesOf(parts: readonly Uint8Array[]): number {
+function totalLength(parts: readonly Uint8Array[]): number {
   return parts.reduce((bytes, { length }) => bytes + length, 0);
 }
 
