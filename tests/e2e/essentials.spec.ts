@@ -58,8 +58,8 @@ describe("three members", () => {
         compare: [{ ...pair("jobs/1", "new"), target: 3 }],
         success: [{ requestPut: pair("jobs/1", "taken") }],
       });
-    const answers = await Promise.all([take(writer), take(reader)]);
-    expect(answers.map(({ succeeded }) => succeeded).sort()).toEqual([false, true]);
+    const responses = await Promise.all([take(writer), take(reader)]);
+    expect(responses.map(({ succeeded }) => succeeded).sort()).toEqual([false, true]);
   });
 
   it("delete the key of a lease that has expired", async () => {

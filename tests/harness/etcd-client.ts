@@ -228,9 +228,9 @@ export class EtcdClient {
         this.#noMetadata,
         { deadline: Date.now() + this.#deadlineMs },
       );
-      const answers: etcdserverpb.LeaseKeepAliveResponse[] = [];
-      stream.on("data", (answer: etcdserverpb.LeaseKeepAliveResponse) => answers.push(answer));
-      stream.on("end", () => resolve(answers));
+      const responses: etcdserverpb.LeaseKeepAliveResponse[] = [];
+      stream.on("data", (response: etcdserverpb.LeaseKeepAliveResponse) => responses.push(response));
+      stream.on("end", () => resolve(responses));
       stream.on("error", (error: Error & { readonly code?: number; readonly details?: string }) =>
         reject(new CallError(error.code ?? 2, error.details ?? error.message, path)),
       );

@@ -35,12 +35,12 @@ export async function flood(options: FloodOptions, isStopped: () => boolean): Pr
     HTTP: () => http.post("/v3/kv/put", PUT_JSON),
     NATS: () => nats.request(`quorate.${cluster}.kv.put`, message),
   };
-  let answers = 0;
+  let responses = 0;
   await Promise.all(
     Array.from({ length: callers }, async () => {
-      for (; !isStopped(); answers += 1) await calls[protocol]();
+      for (; !isStopped(); responses += 1) await calls[protocol]();
     }),
   );
   grpc.close();
-  return answers;
+  return responses;
 }

@@ -43,11 +43,11 @@ export class GuardedApplication implements AsyncDisposable {
     requestHeaders.set("Content-Type", "text/json");
     if (token !== undefined) requestHeaders.set("Authorization", token);
     const subject = `quorate.${this.options.cluster}.${method}`;
-    const answer = await this.connection.request(subject, JSON.stringify(request), {
+    const response = await this.connection.request(subject, JSON.stringify(request), {
       headers: requestHeaders,
       timeout: 10_000,
     });
-    return { text: answer.string(), error: answer.headers?.get("Nats-Service-Error") ?? "" };
+    return { text: response.string(), error: response.headers?.get("Nats-Service-Error") ?? "" };
   }
 
   watch(request: object, token?: string): JsonWatch {

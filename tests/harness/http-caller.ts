@@ -1,5 +1,5 @@
 /** An HTTP response. */
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   readonly text: string;
   /** The parsed `text`, or `undefined` if it isn't JSON. */
@@ -13,20 +13,20 @@ export class HttpCaller {
   constructor(private readonly address: string) {}
 
   /** @param body JSON text, or a value to convert to it. */
-  post(path: string, body: unknown, headers: Readonly<Record<string, string>> = {}): Promise<HttpAnswer> {
+  post(path: string, body: unknown, headers: Readonly<Record<string, string>> = {}): Promise<HttpResponse> {
     const text = typeof body === "string" ? body : JSON.stringify(body);
     return this.#fetch(path, { method: "POST", body: text, headers });
   }
 
-  request(method: string, path: string): Promise<HttpAnswer> {
+  request(method: string, path: string): Promise<HttpResponse> {
     return this.#fetch(path, { method });
   }
 
-  get(path: string): Promise<HttpAnswer> {
+  get(path: string): Promise<HttpResponse> {
     return this.request("GET", path);
   }
 
-  async #fetch(path: string, init: RequestInit): Promise<HttpAnswer> {
+  async #fetch(path: string, init: RequestInit): Promise<HttpResponse> {
     const response = await fetch(`http://${this.address}${path}`, init);
     const text = await response.text();
     return { status: response.status, text, json: tryParseJson(text), headers: response.headers };

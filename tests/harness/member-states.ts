@@ -54,13 +54,13 @@ export async function settledMemberStates(
 export async function leaderOf(cluster: AddressedCluster, withinMs: number): Promise<string> {
   await using callers = new StatusConnections(cluster);
   return await eventually("a majority to know one leader", { withinMs, everyMs: 50 }, async () => {
-    const answers = await Promise.allSettled(
+    const responses = await Promise.allSettled(
       cluster.members.map((name) => memberState(cluster, callers, name)),
     );
     const votes = new Map<string, number>();
-    for (const answer of answers) {
-      if (answer.status === "rejected" || answer.value.leader === undefined) continue;
-      const vote = `${answer.value.term} ${answer.value.leader}`;
+    for (const response of responses) {
+      if (response.status === "rejected" || response.value.leader === undefined) continue;
+      const vote = `${response.value.term} ${response.value.leader}`;
       votes.set(vote, (votes.get(vote) ?? 0) + 1);
     }
     const [chosen] = [...votes].filter(([, count]) => count * 2 > cluster.members.length);

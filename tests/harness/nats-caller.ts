@@ -1,7 +1,7 @@
 import { connect, headers, type ConnectionOptions, type Msg, type MsgHdrs, type NatsConnection } from "nats";
 
 /** A response of the NATS API, not interpreted. */
-export interface NatsAnswer {
+export interface NatsResponse {
   readonly data: Uint8Array;
   readonly contentType: string;
   /** The gRPC status code; 0 if the call succeeded. */
@@ -46,9 +46,9 @@ export class NatsCaller implements AsyncDisposable {
     subject: string,
     { data, contentType }: NatsRequest,
     timeoutMs = 10_000,
-  ): Promise<NatsAnswer> {
+  ): Promise<NatsResponse> {
     const options = { timeout: timeoutMs };
-    const answer: Msg =
+    const response: Msg =
       contentType === undefined
         ? await this.#connection.request(subject, data, options)
         : await this.#connection.request(subject, data, {
@@ -56,23 +56,23 @@ export class NatsCaller implements AsyncDisposable {
             headers: contentTypeHeader(contentType),
           });
     return {
-      data: answer.data,
-      contentType: answer.headers?.get("Content-Type") ?? "",
-      errorCode: Number(answer.headers?.get("Nats-Service-Error-Code") ?? 0),
-      errorText: answer.headers?.get("Nats-Service-Error") ?? "",
+      data: response.data,
+      contentType: response.headers?.get("Content-Type") ?? "",
+      errorCode: Number(response.headers?.get("Nats-Service-Error-Code") ?? 0),
+      errorText: response.headers?.get("Nats-Service-Error") ?? "",
     };
   }
 
   async json(
     subject: string,
     request: unknown,
-  ): Promise<{ readonly body: unknown; readonly answer: NatsAnswer }> {
-    const answer = await this.request(subject, {
+  ): Promise<{ readonly body: unknown; readonly response: NatsResponse }> {
+    const response = await this.request(subject, {
       data: Buffer.from(typeof request === "string" ? request : JSON.stringify(request)),
       contentType: "application/json",
     });
-    const text = Buffer.from(answer.data).toString();
-    return { body: text === "" ? undefined : (JSON.parse(text) as unknown), answer };
+    const text = Buffer.from(response.data).toString();
+    return { body: text === "" ? undefined : (JSON.parse(text) as unknown), response };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

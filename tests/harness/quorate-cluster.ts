@@ -8,7 +8,7 @@ import { serviceCredentialsPath } from "../../services/quorate/src/connection/cl
 import {
   requestSupervisor,
   type ControlRequest,
-  type ControlAnswer,
+  type ControlResponse,
 } from "../../services/quorate/src/dev/control";
 import { isRunning, run, type Finished } from "./child-process";
 import { eventually } from "./eventually";
@@ -280,7 +280,7 @@ export class QuorateCluster implements AsyncDisposable {
   }
 
   /** Sends a request to the supervisor, as `quorate dev kill` and others do. Starting such a command would take half a second of CPU time. */
-  #requestSupervisor(request: ControlRequest): Promise<ControlAnswer> {
+  #requestSupervisor(request: ControlRequest): Promise<ControlResponse> {
     const { supervisor } = this.#description();
     if (supervisor === undefined) throw new Error("The cluster was stopped");
     return requestSupervisor(supervisor.control, request);

@@ -13,7 +13,7 @@ const HELLO: Readonly<Record<Protocol, string>> = {
 /** The first three bytes of a TLS handshake. */
 const HALF_HELLO = Buffer.from([0x16, 0x03, 0x01]);
 /** A listener refuses by closing. The wait is long, so that a slow response on a busy machine is not taken for a refusal. */
-const ANSWER_MS = 10_000;
+const RESPONSE_TIMEOUT_MS = 10_000;
 
 /**
  * Connects as a client with this certificate. A server of TLS 1.3 refuses a client only after the client's handshake, so
@@ -31,10 +31,10 @@ export async function certificateShownTo(
       socket.write(HELLO[protocol]),
     );
     plain.on("error", () => undefined);
-    socket.setTimeout(ANSWER_MS, () => socket.destroy());
+    socket.setTimeout(RESPONSE_TIMEOUT_MS, () => socket.destroy());
     socket.on("error", () => undefined).once("close", () => resolve(undefined));
-    socket.once("data", (answer: Buffer) => {
-      const isRefused = answer.toString("latin1").startsWith("-ERR");
+    socket.once("data", (response: Buffer) => {
+      const isRefused = response.toString("latin1").startsWith("-ERR");
       resolve(isRefused ? undefined : socket.getPeerX509Certificate()?.toString());
       socket.destroy();
     });

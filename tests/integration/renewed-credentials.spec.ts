@@ -49,7 +49,7 @@ async function start(
 }
 
 /** Waits until a request gets its response. @returns The token of the inbox. */
-async function answeredAt(): Promise<string | undefined> {
+async function respondedAt(): Promise<string | undefined> {
   await eventually("an answer", WAIT, async () => {
     const { kind } = await new Promise<RequestResult>((resolve) =>
       transport.request("echo", utf8("x"), { timeoutMs: 1000 }, resolve),
@@ -99,9 +99,9 @@ it.each([
   await start(old.config);
   write(next.secret);
   await broker.restart();
-  expect(await answeredAt()).toBe(old.login);
+  expect(await respondedAt()).toBe(old.login);
   await restartWith(next.config);
-  expect(await answeredAt()).toBe(next.login);
+  expect(await respondedAt()).toBe(next.login);
   expect(notices.filter(({ kind }) => kind === "permission-denied")).toEqual([]);
 });
 
@@ -112,12 +112,12 @@ it("an empty, half-written or missing file leaves the last secret in use, and is
   for (const damage of [() => write(""), () => write(next.secret.slice(0, 30)), () => rmSync(at("secret"))]) {
     damage();
     await broker.restart();
-    expect(await answeredAt()).toBe(old.login);
+    expect(await respondedAt()).toBe(old.login);
   }
   await restartWith(next.config);
   expect(await failure()).toMatch(/Cannot read .*ENOENT/);
   write(next.secret);
-  expect(await answeredAt()).toBe(next.login);
+  expect(await respondedAt()).toBe(next.login);
 });
 
 it("an expired JWT is named, and a late renewal in a Kubernetes volume is used", async () => {
@@ -135,7 +135,7 @@ it("an expired JWT is named, and a late renewal in a Kubernetes volume is used",
   await start(config);
   expect(await failure()).toMatch(/the JWT in .*secret expired at 2/);
   mount("2", creds);
-  expect(await answeredAt()).toBe(loginOf(publicKey));
+  expect(await respondedAt()).toBe(loginOf(publicKey));
 });
 
 it("a denied subject makes the connection try a renewed JWT", async () => {
@@ -143,7 +143,7 @@ it("a denied subject makes the connection try a renewed JWT", async () => {
   write(operator.user("A", { permissions: { pub: { deny: ["echo"] } } }).creds);
   await start(operator.configuration());
   write(operator.user("A", { tags: ["quorate-inbox:wider"] }).creds);
-  expect(await answeredAt()).toBe("wider");
+  expect(await respondedAt()).toBe("wider");
 });
 
 describe("with TLS", () => {
@@ -171,7 +171,7 @@ describe("with TLS", () => {
       issue("client", second);
       for (const ca of ["first", "second"]) {
         await restartWith(config(isFirst, ca));
-        expect(await answeredAt()).toBe("none");
+        expect(await respondedAt()).toBe("none");
       }
     },
   );
@@ -180,7 +180,7 @@ describe("with TLS", () => {
     await start(config(false), settings());
     for (const isFirst of [true, false]) {
       await restartWith(config(isFirst));
-      expect(await answeredAt()).toBe("none");
+      expect(await respondedAt()).toBe("none");
       expect(await askBroker(broker.url, 5000, settings())).toMatchObject({
         payloadBytesMax: 2 ** 20,
         isHandshakeFirst: isFirst,
@@ -204,7 +204,7 @@ describe("with TLS", () => {
   it("a connection follows a broker that turns handshake_first on and has one free connection", async () => {
     await start(config(false), settings());
     await restartWith(`${config(true)}\nmax_connections: 1`);
-    expect(await answeredAt()).toBe("none");
+    expect(await respondedAt()).toBe("none");
   });
 
   describe.each([false, true])("a broker at max_connections (handshake_first: %s)", (isFirst) => {
@@ -224,7 +224,7 @@ describe("with TLS", () => {
       );
 
       await restartWith(limitedTo(1));
-      expect(await answeredAt()).toBe("none");
+      expect(await respondedAt()).toBe("none");
     });
   });
 });

@@ -186,8 +186,8 @@ describe("the transport on NATS", () => {
       sender.publish("large.publish", payload);
       expect((await published.promise).equals(payload)).toBe(true);
       for (const subject of ["large.request", "large.echo", "large.echo"]) {
-        const answer = await ask(sender, subject, payload);
-        expect(answer.bytes?.equals(payload)).toBe(true);
+        const response = await ask(sender, subject, payload);
+        expect(response.bytes?.equals(payload)).toBe(true);
       }
     });
 

@@ -31,7 +31,7 @@ describe("a witness in a bucket", () => {
       await one.create(name, NEVER);
       expect(await claimObject(one, name, [1n], NEVER)).toEqual({ kind: "claimed", half: [1n] });
     }
-    expect(server.answered.filter((answer) => answer === "PUT 412")).toHaveLength(1);
+    expect(server.requestLog.filter((response) => response === "PUT 412")).toHaveLength(1);
   });
 
   it("sends no unquoted ETag after a rightful refusal, because the server might ignore it", async () => {
@@ -46,11 +46,11 @@ describe("a witness in a bucket", () => {
     const { server, one } = await start({});
     await one.create("object", NEVER);
     await one.writeNote("object", 2n, "text", NEVER);
-    server.answered.length = 0;
+    server.requestLog.length = 0;
     await one.writeNote("object", 1n, "text", NEVER);
-    expect(server.answered.splice(0)).toEqual(["PUT 200", "GET 200"]);
+    expect(server.requestLog.splice(0)).toEqual(["PUT 200", "GET 200"]);
     await Promise.all([one.read("object", NEVER), readNotes(one, "object", [1n, 2n], NEVER)]);
-    expect(server.answered).toEqual(Array(4).fill("GET 200"));
+    expect(server.requestLog).toEqual(Array(4).fill("GET 200"));
   });
 
   it.concurrent("passes the test of a store with four voters although it is throttled", async () => {
@@ -58,7 +58,7 @@ describe("a witness in a bucket", () => {
     await using third = await openWitnessStore(server.address);
     await using fourth = await openWitnessStore(server.address);
     await testAsVoters(one, other, third, fourth);
-    expect(server.answered).toContain("PUT 429");
+    expect(server.requestLog).toContain("PUT 429");
     expect([...server.keys.keys()]).toEqual([]);
   });
 
@@ -75,7 +75,7 @@ describe("a witness in a bucket", () => {
     ["429", R2],
     ["SlowDown", { ...R2, saysSlowDown: true }],
     ["429, and wants ETags unquoted", { ...R2, ...CEPH }],
-  ])("claims, writes notes and deletes if the server throttles with %s", async (_answer, quirks) => {
+  ])("claims, writes notes and deletes if the server throttles with %s", async (_response, quirks) => {
     const { server, one, other } = await start(quirks);
     await one.create("object", NEVER);
     expect(await claimObject(one, "object", [1n], NEVER)).toEqual({ kind: "claimed", half: [1n] });

@@ -18,7 +18,7 @@ const OBJECT = /\/(?:\d{4}-)?(?<id>\w+z-(?<revision>\d+)-(?:full|incr)-\w+)\/(?<
 /** Stands before an S3 server, records the requests, and may delay them. */
 export class BucketProxy implements AsyncDisposable {
   readonly requests: BucketRequest[] = [];
-  readonly #server = createServer((received, answer) => void this.#pass(received, answer));
+  readonly #server = createServer((received, response) => void this.#pass(received, response));
   #hang: { readonly matches: (request: BucketRequest) => boolean; readonly began: () => void } | undefined;
 
   private constructor(
@@ -60,7 +60,7 @@ export class BucketProxy implements AsyncDisposable {
     await closed;
   }
 
-  async #pass(received: IncomingMessage, answer: ServerResponse): Promise<void> {
+  async #pass(received: IncomingMessage, reply: ServerResponse): Promise<void> {
     const { method = "", url = "", headers } = received;
     const { id, revision, part = "" } = OBJECT.exec(url)?.groups ?? {};
     const record: BucketRequest = {
@@ -77,10 +77,10 @@ export class BucketProxy implements AsyncDisposable {
     if (this.delayMs > 0) await pause(this.delayMs);
     const passed = request(`${this.endpoint}${url}`, { method, headers }, (response) => {
       if (response.statusCode! < 300) record.succeededAt = performance.now();
-      response.pipe(answer.writeHead(response.statusCode!, response.headers));
+      response.pipe(reply.writeHead(response.statusCode!, response.headers));
     });
-    answer.on("close", () => answer.writableFinished || passed.destroy());
-    received.pipe(passed.on("error", () => answer.destroy()));
+    reply.on("close", () => reply.writableFinished || passed.destroy());
+    received.pipe(passed.on("error", () => reply.destroy()));
   }
 }
 

@@ -76,7 +76,7 @@ function cellsOf({ victim, flood, remark = "" }: Awaited<ReturnType<Row["measure
     ...VICTIM_CALLS.flatMap((call) => [victim.latencies[call].p50, victim.latencies[call].p99]).map(rounded),
     `${victim.failed}`,
     ...(flood
-      ? [rounded(flood.answered / flood.seconds), `${flood.refused}`, flood.cores.toFixed(2)]
+      ? [rounded(flood.responded / flood.seconds), `${flood.refused}`, flood.cores.toFixed(2)]
       : ["", "", ""]),
     remark,
   ];

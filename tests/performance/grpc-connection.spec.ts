@@ -14,7 +14,7 @@ describe("GrpcConnection", () => {
 
   async function serve(
     settings: { readonly maxConcurrentStreams?: number; readonly initialWindowSize?: number },
-    answer: (stream: ServerHttp2Stream, body: Buffer) => void,
+    respond: (stream: ServerHttp2Stream, body: Buffer) => void,
   ): Promise<void> {
     sessionErrors.length = 0;
     server = createServer({ settings });
@@ -30,7 +30,7 @@ describe("GrpcConnection", () => {
           "content-type": "application/grpc",
           te: "trailers",
         });
-        answer(stream, Buffer.concat(chunks));
+        respond(stream, Buffer.concat(chunks));
       });
     });
     server.listen(0, "127.0.0.1");
@@ -46,7 +46,7 @@ describe("GrpcConnection", () => {
   });
 
   function call(message: string | Buffer): Promise<Buffer> {
-    return client.call("/a.B/C", Buffer.from(message), (answer) => Buffer.from(answer));
+    return client.call("/a.B/C", Buffer.from(message), (response) => Buffer.from(response));
   }
 
   function echo(stream: ServerHttp2Stream, body: Buffer): void {
@@ -76,16 +76,16 @@ describe("GrpcConnection", () => {
     });
     await call("the settings are known");
     const messages = Array.from({ length: 50 }, (_, at) => Buffer.alloc(at * 2000, at));
-    const answers = await Promise.all(messages.map((message) => call(message)));
-    expect(answers.every((answer, at) => answer.equals(messages[at]!))).toBe(true);
+    const responses = await Promise.all(messages.map((message) => call(message)));
+    expect(responses.every((response, at) => response.equals(messages[at]!))).toBe(true);
     expect(openMost).toBeLessThanOrEqual(7);
   });
 
   it("takes long responses", async () => {
     const long = Buffer.alloc(3_000_000, "long");
     await serve({}, (stream) => echo(stream, frame(long)));
-    const answers = await Promise.all([1, 2, 3].map(() => call("")));
-    expect(answers.every((answer) => answer.equals(long))).toBe(true);
+    const responses = await Promise.all([1, 2, 3].map(() => call("")));
+    expect(responses.every((response) => response.equals(long))).toBe(true);
   });
 
   it("has streams beside calls, whose messages come in any pieces", async () => {
@@ -95,8 +95,8 @@ describe("GrpcConnection", () => {
       stream.once("data", (request: Buffer) => {
         if (!request.includes("begin")) return;
         stream.respond({ ":status": 200, "content-type": "application/grpc" });
-        const answers = Buffer.concat(["one", "", "a longer one"].map((text) => frame(Buffer.from(text))));
-        for (const byte of answers) stream.write(Buffer.of(byte));
+        const responses = Buffer.concat(["one", "", "a longer one"].map((text) => frame(Buffer.from(text))));
+        for (const byte of responses) stream.write(Buffer.of(byte));
       });
     });
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -111,11 +111,11 @@ describe("GrpcConnection", () => {
   });
 
   it("hands over each response of a call with a stream, before the call ends", async () => {
-    const answers = ["one", "x".repeat(100_000), "three"];
-    await serve({}, (stream) => echo(stream, Buffer.concat(answers.map((text) => frame(Buffer.from(text))))));
+    const responses = ["one", "x".repeat(100_000), "three"];
+    await serve({}, (stream) => echo(stream, Buffer.concat(responses.map((text) => frame(Buffer.from(text))))));
     const messages: string[] = [];
     await client.callForStream("/a.B/S", Buffer.from("all"), (message) => messages.push(message.toString()));
-    expect(messages).toEqual(answers);
+    expect(messages).toEqual(responses);
   });
 
   it("fails a call without a response, and no other", async () => {
@@ -136,10 +136,10 @@ describe("GrpcConnection", () => {
     await serve({}, echo);
     await call("");
     const payload = Buffer.from("12345678");
-    const answered = new Promise((resolve) => {
-      session.ping(payload, (error, _, answer) => resolve(error ?? answer));
+    const responded = new Promise((resolve) => {
+      session.ping(payload, (error, _, response) => resolve(error ?? response));
     });
-    expect(await answered).toEqual(payload);
+    expect(await responded).toEqual(payload);
   });
 
   it.each([

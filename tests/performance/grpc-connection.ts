@@ -4,7 +4,7 @@ import { connect as connectWithTls } from "node:tls";
 import { Deque } from "@quorate/base";
 
 import { clientFiles } from "../harness/certificate-directory";
-import { GrpcAnswer, type SpareMemory } from "./grpc-response";
+import { GrpcResponse, type SpareMemory } from "./grpc-response";
 import { frame as grpcFrame, Frames } from "./grpc-frames";
 import { grpcRequestHeaders } from "./grpc-request-headers";
 import { FrameFlag, frameOf, FrameReader, FrameType, Setting, uint32Payload } from "./http2-frames";
@@ -32,7 +32,7 @@ interface Call {
   sentBytes: number;
   /** Bytes that the server accepts in addition to the initial window. */
   grantedBytes: number;
-  readonly answer: Pick<GrpcAnswer<unknown>, "push" | "result">;
+  readonly response: Pick<GrpcResponse<unknown>, "push" | "result">;
   readonly resolve: (value: never) => void;
   readonly reject: (error: Error) => void;
 }
@@ -104,8 +104,8 @@ export class GrpcConnection {
    * @param read Decodes the response, whose bytes are borrowed.
    * @param isUrgent Whether it passes the unsent calls, as in a client whose streams take turns.
    */
-  call<T>(path: string, message: Uint8Array, read: (answer: Buffer) => T, isUrgent = false): Promise<T> {
-    return this.#start(path, message, new GrpcAnswer(read, spareMemory), isUrgent);
+  call<T>(path: string, message: Uint8Array, read: (response: Buffer) => T, isUrgent = false): Promise<T> {
+    return this.#start(path, message, new GrpcResponse(read, spareMemory), isUrgent);
   }
 
   /**
@@ -147,7 +147,7 @@ export class GrpcConnection {
     this.#socket.destroy();
   }
 
-  #start<T>(path: string, message: Uint8Array, answer: Call["answer"], isUrgent: boolean): Promise<T> {
+  #start<T>(path: string, message: Uint8Array, response: Call["response"], isUrgent: boolean): Promise<T> {
     let headers = this.#headers.get(path);
     if (headers === undefined)
       this.#headers.set(path, (headers = grpcRequestHeaders(path, this.#authority, this.login.token)));
@@ -160,7 +160,7 @@ export class GrpcConnection {
         stream: 0,
         sentBytes: 0,
         grantedBytes: 0,
-        answer,
+        response,
         resolve,
         reject,
       });
@@ -223,7 +223,7 @@ export class GrpcConnection {
     switch (type) {
       case FrameType.DATA:
         this.#streams.get(stream)?.push(payload);
-        this.#calls.get(stream)?.answer.push(payload);
+        this.#calls.get(stream)?.response.push(payload);
         this.#renewWindow(payload.length);
         break;
       case FrameType.RST_STREAM:
@@ -249,7 +249,7 @@ export class GrpcConnection {
     const call = this.#calls.get(stream);
     if (call === undefined) return;
     this.#calls.delete(stream);
-    const { result } = call.answer;
+    const { result } = call.response;
     if (isWhole && result !== undefined) call.resolve(result.value as never);
     else call.reject(new Error(`${this.#authority} gave no answer`));
     this.#send();

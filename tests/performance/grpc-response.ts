@@ -4,7 +4,7 @@ import { PREFIX_BYTES } from "./grpc-frames";
 export type SpareMemory = Buffer[];
 
 /** Reads the message of a unary response as soon as it is complete. Most messages come in one frame and aren't copied. */
-export class GrpcAnswer<T> {
+export class GrpcResponse<T> {
   readonly #read: (message: Buffer) => T;
   readonly #spare: SpareMemory;
   /** The received part of a message in several frames. */

@@ -17,14 +17,14 @@ export class KeepAliveStream {
   /** Renews a lease. Rejects if it doesn't exist. */
   async keepAlive(lease: bigint): Promise<void> {
     const { LeaseKeepAliveRequest } = etcdserverpb;
-    const answered = new Promise<number>((resolve) => {
+    const responded = new Promise<number>((resolve) => {
       const others = this.#waiting.get(lease);
       if (others === undefined) this.#waiting.set(lease, [resolve]);
       else others.push(resolve);
     });
     this.#send ??= this.#open();
     this.#send(LeaseKeepAliveRequest.encode({ ID: wireId(lease) }).finish());
-    if ((await answered) <= 0) throw new Error(`Lease ${lease.toString(16)} is gone`);
+    if ((await responded) <= 0) throw new Error(`Lease ${lease.toString(16)} is gone`);
   }
 
   close(): void {
@@ -33,10 +33,10 @@ export class KeepAliveStream {
 
   #open(): (message: Uint8Array) => void {
     this.#connection = this.#connect();
-    return this.#connection.stream("/etcdserverpb.Lease/LeaseKeepAlive", (message) => this.#answer(message));
+    return this.#connection.stream("/etcdserverpb.Lease/LeaseKeepAlive", (message) => this.#respond(message));
   }
 
-  #answer(message: Buffer): void {
+  #respond(message: Buffer): void {
     const { ID, TTL } = etcdserverpb.LeaseKeepAliveResponse.decode(message);
     this.#waiting.get(BigInt(ID.toString()))?.shift()?.(Number(TTL.toString()));
   }

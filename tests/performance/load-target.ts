@@ -102,8 +102,8 @@ class GrpcTarget implements LoadTarget {
       compare: [{ key, target: Compare.CompareTarget.MOD, modRevision }],
       success: [{ requestPut: { key, value } }],
     }).finish();
-    const { succeeded, header } = await this.#calls.call("/etcdserverpb.KV/Txn", request, (answer) =>
-      TxnResponse.decode(answer),
+    const { succeeded, header } = await this.#calls.call("/etcdserverpb.KV/Txn", request, (response) =>
+      TxnResponse.decode(response),
     );
     if (!succeeded) throw new Error(`${key.toString()} hasn't revision ${modRevision}`);
     return Number(header?.revision?.toString());
@@ -138,12 +138,12 @@ class GrpcTarget implements LoadTarget {
       ...gets.map((key) => ({ requestRange: { key } })),
     ];
     const request = TxnRequest.encode({ success }).finish();
-    return this.#calls.call("/etcdserverpb.KV/Txn", request, (answer) => countFields(answer, KEYS_OF_TXN));
+    return this.#calls.call("/etcdserverpb.KV/Txn", request, (response) => countFields(response, KEYS_OF_TXN));
   }
 
   #range(request: etcdserverpb.RangeRequest.$Properties): Promise<number> {
     const bytes = RangeRequest.encode(request).finish();
-    return this.#calls.call("/etcdserverpb.KV/Range", bytes, (answer) => countFields(answer, KEYS_OF_RANGE));
+    return this.#calls.call("/etcdserverpb.KV/Range", bytes, (response) => countFields(response, KEYS_OF_RANGE));
   }
 
   async grantLease(ttlSeconds: number): Promise<bigint> {

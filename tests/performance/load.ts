@@ -96,10 +96,10 @@ class Load {
       };
       for (let calledAt = performance.now(); calledAt < until;) {
         const succeeded = await this.#call(operation, data, prng.next());
-        const answeredAt = performance.now();
-        if (succeeded && answeredAt >= from && answeredAt < until)
-          this.#latencies.push(answeredAt - calledAt);
-        calledAt = answeredAt;
+        const respondedAt = performance.now();
+        if (succeeded && respondedAt >= from && respondedAt < until)
+          this.#latencies.push(respondedAt - calledAt);
+        calledAt = respondedAt;
       }
     });
     if (this.#latencies.length === 0 && this.#failures > 0) throw this.#firstFailure;

@@ -7,7 +7,7 @@ import type { InboundMessage } from "@quorate/transport";
 import {
   decodeCommand,
   decodeLeaseRequest,
-  decodeNodeAnswer,
+  decodeNodeResponse,
   decodeRawCommandBatch,
   type LeaseQuery,
 } from "@quorate/wire";
@@ -101,9 +101,9 @@ export class LeaseChecker {
     const request = this.#requests.get(subject);
     if (request === undefined) return;
     this.#requests.delete(subject);
-    const answer = decodeNodeAnswer(payload);
-    if (answer.kind === "refused") return;
-    for (const [index, result] of answer.results.entries()) {
+    const response = decodeNodeResponse(payload);
+    if (response.kind === "refused") return;
+    for (const [index, result] of response.results.entries()) {
       const { kind, id } = request.queries[index]!;
       if (kind === "keep-alive" && result.ok) this.#renewed(id, result.bytes, request.askedAt);
     }

@@ -9,7 +9,7 @@ import type { Mark, Marks } from "./marks";
 import type { ApplierMessage, ApplierReport } from "../../services/raft-node/src/messages/applier-messages";
 
 /** The time after which a missing chunk is requested again. */
-const CHUNK_ANSWER_MS = 2000;
+const CHUNK_RESPONSE_TIMEOUT_MS = 2000;
 
 const RARE_STATE_BY_LOG_MESSAGE: ReadonlyMap<string, Mark> = new Map([
   ["a snapshot could not be fetched", "a snapshot was given up by its receiver"],
@@ -116,7 +116,7 @@ export class MemberObserver {
   #onChunk(): void {
     const { clock, marks: rareStates } = this.dependencies;
     const now = clock.now();
-    if (this.#lastChunkAt !== undefined && now - this.#lastChunkAt >= CHUNK_ANSWER_MS)
+    if (this.#lastChunkAt !== undefined && now - this.#lastChunkAt >= CHUNK_RESPONSE_TIMEOUT_MS)
       rareStates.sometimes("a snapshot continued after a chunk was lost");
     this.#lastChunkAt = now;
   }

@@ -1,7 +1,7 @@
 import { type ActorRef, binaryString } from "@quorate/base";
 import type { Entry, LogIndex, Term } from "@quorate/raft";
 import type { InboundMessage } from "@quorate/transport";
-import { decodeProposeRequest, decodeNodeAnswer, decodeRawCommandBatch } from "@quorate/wire";
+import { decodeProposeRequest, decodeNodeResponse, decodeRawCommandBatch } from "@quorate/wire";
 import { HistoryViolation } from "../consistency/checkers/violation";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import type { CheckedMember } from "./checked-member";
@@ -41,8 +41,8 @@ export class ProposalChecker {
   publishes(subject: string, payload: Uint8Array): void {
     const index = this.#byReply.get(subject)?.index;
     if (index === undefined) return;
-    const answer = decodeNodeAnswer(payload);
-    const isSuperseded = answer.kind === "refused" && answer.refusal.reason === "superseded";
+    const response = decodeNodeResponse(payload);
+    const isSuperseded = response.kind === "refused" && response.refusal.reason === "superseded";
     if (isSuperseded && index > this.member.node!.status().commitIndex)
       this.#violated(`reports a proposal as superseded although nothing is committed at ${index}`);
   }

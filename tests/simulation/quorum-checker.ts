@@ -1,6 +1,6 @@
 import type { EntryId, LogIndex, MemberId } from "@quorate/raft";
 import type { InboundMessage } from "@quorate/transport";
-import { decodeNodeAnswer, decodeReadRequest, type Subjects } from "@quorate/wire";
+import { decodeNodeResponse, decodeReadRequest, type Subjects } from "@quorate/wire";
 import { HistoryViolation } from "../consistency/checkers/violation";
 import type { CommitChecker, IsQuorum } from "./commit-checker";
 import type { CheckedMember } from "./checked-member";
@@ -103,8 +103,8 @@ export class QuorumChecker {
     const hasSentSince = this.#contactedSince(this.#sentAt, id, receivedAt);
     if (node!.status().term !== term || request.isQuorum(hasSentSince)) return;
     if (this.dependencies.commits.isQuorum(hasSentSince)) return;
-    const answer = decodeNodeAnswer(payload);
-    if (answer.kind === "results")
+    const response = decodeNodeResponse(payload);
+    if (response.kind === "results")
       throw new HistoryViolation(
         `${name} answers a ${kind} of ${receivedAt} as the leader of term ${term}, but has not heard from a quorum since`,
       );

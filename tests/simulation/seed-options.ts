@@ -102,7 +102,7 @@ export function drawSeedOptions(seed: number): SeedOptions {
       cacheBytesMax,
       applyMemory: {
         applyStepBytes: randomPick(memoryPrng, [0, 400, Infinity]),
-        applyAnswerBytes: randomPick(memoryPrng, [100, 1024 * 1024, 1024 * 1024]),
+        applyResponseBytes: randomPick(memoryPrng, [100, 1024 * 1024, 1024 * 1024]),
       },
       state: { cacheBytesMax: 10 * cacheBytesMax, layout, countedRows: 1 },
     };

@@ -9,7 +9,7 @@ import {
   type Version,
 } from "../consistency/checkers/history";
 import { drawRequest, noteSeen, type Mix } from "../consistency/workloads/random-request";
-import { decodeStoreAnswer, encodeStoreRequest } from "../consistency/workloads/store-messages";
+import { decodeStoreResponse, encodeStoreRequest } from "../consistency/workloads/store-messages";
 import type { SimulatedGateway, SimulatedReadKind } from "./simulated-gateway";
 
 export interface SimulatedClientOptions {
@@ -99,7 +99,7 @@ export class SimulatedClient {
  * definite.
  */
 export function outcomeOf(request: StoreRequest, outcome: CallOutcome): Outcome {
-  if (outcome.kind === "ok") return decodeStoreAnswer(request, outcome.bytes);
+  if (outcome.kind === "ok") return decodeStoreResponse(request, outcome.bytes);
   const { code, unknownOutcome } = outcome.failure;
   return { kind: unknownOutcome ? "unknown" : "refused", code };
 }

@@ -13,7 +13,7 @@ import { LARGE_LIMITS, type SmallLimits } from "./small-limits";
 
 const DEFAULTS = parseGatewayOptions([], {});
 
-type AnswerCallback = (outcome: CallOutcome) => void;
+type ResponseCallback = (outcome: CallOutcome) => void;
 
 /** The reads that simulated clients send. A gateway sends the other kinds by itself. */
 export type SimulatedReadKind = Extract<RawRead["kind"], "range" | "txn" | "alarms">;
@@ -48,7 +48,7 @@ export class SimulatedGateway {
         requestTimeoutMs: timeoutMs,
         maxRequestBytes: 1.5 * 1024 * 1024,
         prefixDepth: 0,
-        wholeAnswerBytes: Infinity,
+        wholeResponseBytes: Infinity,
         electionTimeoutMs: 1000,
         readPreference: "spread",
         queueBytesMax: 64 * 1024 * 1024,
@@ -102,24 +102,24 @@ export class SimulatedGateway {
     return this.#gateway.proposer.counters.calls;
   }
 
-  write({ kind, bytes }: RawCommand & { readonly kind: WriteKind }, done: AnswerCallback): void {
+  write({ kind, bytes }: RawCommand & { readonly kind: WriteKind }, done: ResponseCallback): void {
     this.#call(this.#writeMethod(kind), bytes, done);
   }
 
-  read({ kind, bytes }: RawRead & { readonly kind: SimulatedReadKind }, done: AnswerCallback): void {
+  read({ kind, bytes }: RawRead & { readonly kind: SimulatedReadKind }, done: ResponseCallback): void {
     const { kv, alarm } = this.#gateway;
     this.#call(kind === "alarms" ? alarm : kv[kind], bytes, done);
   }
 
-  changeQuota(action: "set" | "remove", bytes: Uint8Array, done: AnswerCallback): void {
+  changeQuota(action: "set" | "remove", bytes: Uint8Array, done: ResponseCallback): void {
     this.#call(this.#gateway.quotas[action], bytes, done);
   }
 
-  failOver(bytes: Uint8Array, done: AnswerCallback): void {
+  failOver(bytes: Uint8Array, done: ResponseCallback): void {
     this.#call(this.#gateway.sites.failover, bytes, done);
   }
 
-  askLease({ kind, bytes }: RawLeaseQuery, done: AnswerCallback): void {
+  askLease({ kind, bytes }: RawLeaseQuery, done: ResponseCallback): void {
     const { lease } = this.#gateway;
     this.#call(kind === "keep-alive" ? lease.keepAlive : lease.timeToLive, bytes, done);
   }
@@ -147,7 +147,7 @@ export class SimulatedGateway {
     }
   }
 
-  #call(method: ApiMethod, bytes: Uint8Array, done: AnswerCallback): void {
+  #call(method: ApiMethod, bytes: Uint8Array, done: ResponseCallback): void {
     method(bytes, { timeoutMs: this.options.timeoutMs, requireLeader: false }, done);
   }
 }

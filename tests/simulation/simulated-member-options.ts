@@ -40,7 +40,7 @@ export interface SimulatedMemberOptions {
     readonly sliceRowsMax: number;
   };
   /** Default: no limits. */
-  readonly applyMemory?: { readonly applyStepBytes: number; readonly applyAnswerBytes: number };
+  readonly applyMemory?: { readonly applyStepBytes: number; readonly applyResponseBytes: number };
   readonly snapshotChunkBytes: number;
   readonly quota: QuotaOptions;
   /** True if each start chooses between the next build and this one, until this one is found to be too old. */

@@ -4,7 +4,7 @@ import type { MemberId } from "@quorate/raft";
 import type { ClusterMember, MembershipChange } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import {
-  decodeNodeAnswer,
+  decodeNodeResponse,
   encodeMembershipOrder,
   type MembershipChangeRequest,
   type NodeMember,
@@ -125,8 +125,8 @@ export class SimulatedOperator {
     const payload = encodeMembershipOrder({ order: request, skipHealthCheck: false });
     transport.request(subjects.node(to, "membership"), payload, { timeoutMs: 3000 }, (result) => {
       if (result.kind !== "answer") return;
-      const answer = decodeNodeAnswer(result.payload);
-      if (answer.kind === "refused" || answer.results[0]?.ok !== true) this.#refused += 1;
+      const response = decodeNodeResponse(result.payload);
+      if (response.kind === "refused" || response.results[0]?.ok !== true) this.#refused += 1;
       else if (request.kind === "change") this.#changes += 1;
       else if (request.kind === "move-leader") this.#transfers += 1;
     });

@@ -236,7 +236,7 @@ export class SimulatedProcess {
         ...slice,
         ...this.options.applyMemory,
         mayHaveAppliedUpTo,
-        firstAnswerId: BigInt(Math.floor(clock.now())) * 1_000_000n + 1n,
+        firstResponseId: BigInt(Math.floor(clock.now())) * 1_000_000n + 1n,
       },
       { state, snapshots, marks, crashes: NO_CRASHES, reports, clock, background, written },
     );

@@ -10,7 +10,7 @@ import {
 import type { KeyRange, Revision } from "@quorate/mvcc";
 import { etcdserverpb, saturatingNumber, signedId, type mvccpb, type WireInt64 } from "@quorate/protocol";
 import type { WatchSink, WatchStream } from "../../services/kv-gateway/src/api/watch/watch-stream";
-import { AnswerJoiner } from "../../services/kv-gateway/testing/answer-joiner";
+import { ResponseJoiner } from "../../services/kv-gateway/testing/answer-joiner";
 import type { KeySpan } from "../consistency/checkers/history";
 import { HistoryViolation } from "../consistency/checkers/violation";
 import type { WatchRecord } from "../consistency/checkers/watches";
@@ -123,7 +123,7 @@ export class SimulatedWatchClient {
       time.setTimer(randomInteger(prng, 1, 300), () => this.#open());
     };
     const running = gateways.filter((gateway) => gateway.running);
-    const joiner = new AnswerJoiner();
+    const joiner = new ResponseJoiner();
     const write = (bytes: Uint8Array, followingBytes?: number): boolean => {
       if (epoch !== this.#epoch) throw new HistoryViolation("a stream sent a response after its end");
       const response = joiner.add(bytes, followingBytes);

@@ -26,7 +26,7 @@ export class SimulatedWitness {
   /** What lies below the mount points, by host and address. */
   readonly #ownDirectories = new Map<string, Map<string, StoredObject>>();
   #keyCount = 0;
-  #lastAnswerAt = -Infinity;
+  #lastResponseAt = -Infinity;
 
   constructor(
     private readonly time: VirtualTime,
@@ -52,8 +52,8 @@ export class SimulatedWitness {
   }
 
   /** Whether a claim may still come. A claim is a read and then a compare-and-swap, so one may follow while a response is in flight, or its member has not run since. */
-  get awaitsAnswers(): boolean {
-    return this.time.now() <= this.#lastAnswerAt + REACTION_MS;
+  get awaitsResponses(): boolean {
+    return this.time.now() <= this.#lastResponseAt + REACTION_MS;
   }
 
   isOnOwnDisk(witnessKey: string): boolean {
@@ -92,7 +92,7 @@ export class SimulatedWitness {
   #request<T>(fault: StoreFault | undefined, isRead: boolean, effect: () => T): Promise<T> {
     const transmit = (arrive: () => void): void => {
       const delayMs = randomInteger(this.prng, 1, fault === "slow" ? 6000 : 10);
-      this.#lastAnswerAt = Math.max(this.#lastAnswerAt, this.time.now() + delayMs);
+      this.#lastResponseAt = Math.max(this.#lastResponseAt, this.time.now() + delayMs);
       this.time.setTimer(delayMs, arrive);
     };
     this.underWay += 1;

@@ -240,11 +240,11 @@ export class Simulation {
     const { clients, keys } = this.#participants;
     const [client] = clients;
     let served = 0;
-    const answered = (operation: Operation): void => {
+    const responded = (operation: Operation): void => {
       if (isOk(operation)) served += 1;
     };
-    for (const key of keys) client!.final({ kind: "range", key }, answered);
-    client!.final({ kind: "put", key: "end", value: "end" }, answered);
+    for (const key of keys) client!.final({ kind: "range", key }, responded);
+    client!.final({ kind: "put", key: "end", value: "end" }, responded);
     yield* this.#advance(RECOVERY_MS / 3);
     if (served !== keys.length + 1)
       throw new HistoryViolation(`the cluster does not serve requests again: ${served} answers`);

@@ -95,12 +95,12 @@ export class SmallCluster {
 
   /** Sends one request. @returns An object that gets the outcome later. */
   send(command: RawCommand & { readonly kind: WriteKind }): { outcome?: CallOutcome } {
-    const answer: { outcome?: CallOutcome } = {};
+    const response: { outcome?: CallOutcome } = {};
     this.gateway.write(command, (outcome) => {
-      answer.outcome =
+      response.outcome =
         outcome.kind === "ok" ? { kind: "ok", bytes: Uint8Array.from(outcome.bytes) } : outcome;
     });
-    return answer;
+    return response;
   }
 
   /** Writes new keys without waiting in between. @returns The keys that are acknowledged so far. */

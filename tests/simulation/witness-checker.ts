@@ -84,7 +84,7 @@ export class WitnessChecker {
   }
 
   get mayBeClaimedLate(): boolean {
-    return this.stores.awaitsAnswers;
+    return this.stores.awaitsResponses;
   }
 
   #isReportedOpen(members: readonly SimulatedMember[]): boolean {

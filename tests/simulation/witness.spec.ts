@@ -1,6 +1,6 @@
 // Goal: half of the voters go on with a witness, and nothing is lost whatever fails. Method: real members on virtual time.
 import { randomChance, randomInteger, randomPick, textOf } from "@quorate/base";
-import { decodeNodeAnswer, encodeMembershipOrder } from "@quorate/wire";
+import { decodeNodeResponse, encodeMembershipOrder } from "@quorate/wire";
 import { HealingCluster } from "./healing-cluster";
 import type { HealingHost } from "./healing-host";
 import { STORE_FAULTS, STORES } from "./simulated-witness";
@@ -34,24 +34,24 @@ async function startCluster(seed: number, voters = 2): Promise<HealingCluster> {
  *
  * @returns An object that gets the reason of a refusal, or an empty text, once the leader has decided.
  */
-function requestWitnessAddress(cluster: HealingCluster, address: string): { answer?: string } {
-  const outcome: { answer?: string } = {};
+function requestWitnessAddress(cluster: HealingCluster, address: string): { response?: string } {
+  const outcome: { response?: string } = {};
   const payload = encodeMembershipOrder({ order: { kind: "witness", address }, skipHealthCheck: false });
   const subject = cluster.subjects.node(cluster.leader!.member!.id, "membership");
   cluster.network
     .connect(`operator${cluster.time.now()}`)
     .request(subject, payload, { timeoutMs: 60_000 }, (result) => {
-      const answer = result.kind === "answer" ? decodeNodeAnswer(result.payload) : undefined;
-      if (answer?.kind === "results" && answer.results[0]?.ok === true)
-        outcome.answer = textOf(answer.results[0].bytes);
+      const response = result.kind === "answer" ? decodeNodeResponse(result.payload) : undefined;
+      if (response?.kind === "results" && response.results[0]?.ok === true)
+        outcome.response = textOf(response.results[0].bytes);
     });
   return outcome;
 }
 
 async function setWitnessAddress(cluster: HealingCluster, address: string): Promise<string | undefined> {
   const outcome = requestWitnessAddress(cluster, address);
-  await cluster.until("the leader's answer", () => outcome.answer !== undefined);
-  return outcome.answer;
+  await cluster.until("the leader's answer", () => outcome.response !== undefined);
+  return outcome.response;
 }
 
 async function stop(cluster: HealingCluster, host: HealingHost): Promise<void> {

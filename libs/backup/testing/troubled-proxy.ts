@@ -27,13 +27,13 @@ export async function startTroubledProxy(
   const faultCounts = new Map<Trouble, number>();
   let requests = 0;
   let isDead = false;
-  const proxy = createServer((received, answer) => {
+  const proxy = createServer((received, response) => {
     requests += 1;
     let fault = requests % 2 === 0 ? faults[(requests / 2) % faults.length] : undefined;
     if (fault === "hang" && faultCounts.has("hang")) fault = "reset"; // each one costs the client its time limit
     if (isDead) fault = "hang";
     if (fault !== undefined) faultCounts.set(fault, (faultCounts.get(fault) ?? 0) + 1);
-    void handleRequest(server, received, answer, fault).catch(() => answer.destroy());
+    void handleRequest(server, received, response, fault).catch(() => response.destroy());
   });
   await new Promise<void>((resolve) => void proxy.listen(0, "127.0.0.1", resolve));
   return {
@@ -51,22 +51,22 @@ export async function startTroubledProxy(
 async function handleRequest(
   server: string,
   received: IncomingMessage,
-  answer: ServerResponse,
+  response: ServerResponse,
   fault: Trouble | undefined,
 ): Promise<void> {
   if (fault === "reset") return void received.destroy();
   const body = await contentOf(received);
   if (fault === "hang") return;
-  if (fault === "busy") return void answer.writeHead(503).end(errorText("SlowDown", "Reduce your rate"));
-  if (fault === "failing") return void answer.writeHead(500).end(errorText("InternalError", "Try again"));
+  if (fault === "busy") return void response.writeHead(503).end(errorText("SlowDown", "Reduce your rate"));
+  if (fault === "failing") return void response.writeHead(500).end(errorText("InternalError", "Try again"));
   const md5 = createHash("md5").update(body).digest("base64");
   if (received.method === "PUT" && received.headers["content-md5"] !== md5)
-    return void answer.writeHead(400).end(errorText("InvalidRequest", "Content-MD5 HTTP header is required"));
+    return void response.writeHead(400).end(errorText("InvalidRequest", "Content-MD5 HTTP header is required"));
   const { status, headers, content } = await forward(server, received, body);
-  if (fault === "lost") return void answer.destroy();
-  answer.writeHead(status, headers);
-  if (fault !== "cut" || content.length < 2) return void answer.end(content);
-  answer.write(content.subarray(0, content.length / 2), () => answer.destroy());
+  if (fault === "lost") return void response.destroy();
+  response.writeHead(status, headers);
+  if (fault !== "cut" || content.length < 2) return void response.end(content);
+  response.write(content.subarray(0, content.length / 2), () => response.destroy());
 }
 
 interface UpstreamResponse {

@@ -4,7 +4,7 @@ import {
   decodeMessage,
   encodeBatchResponse,
   etcdserverpb,
-  type BatchAnswer,
+  type BatchCallResult,
   type BatchCall,
 } from "@quorate/protocol";
 import { MemoryNetwork } from "../../transport/testing/memory-network";
@@ -32,13 +32,13 @@ class Bench {
     );
   }
 
-  /** Answers every call with the result of `answer`. If that is `undefined`, the batch gets no response. */
-  serve(answer: (call: BatchCall) => BatchAnswer | undefined): void {
+  /** Answers every call with the result of `respond`. If that is `undefined`, the batch gets no response. */
+  serve(respond: (call: BatchCall) => BatchCallResult | undefined): void {
     this.gateway.subscribe(BATCH_SUBJECT, (message: InboundMessage) => {
       const calls = decodeBatchRequest(copyOf(message.payload));
       this.batches.push(calls);
-      const answers = calls.map(answer).filter((given) => given !== undefined);
-      if (answers.length === calls.length) this.gateway.publish(message.reply!, encodeBatchResponse(answers));
+      const responses = calls.map(respond).filter((given) => given !== undefined);
+      if (responses.length === calls.length) this.gateway.publish(message.reply!, encodeBatchResponse(responses));
     });
   }
 
@@ -58,12 +58,12 @@ class Bench {
   }
 }
 
-const putAnswer: BatchAnswer = {
+const putResponse: BatchCallResult = {
   ok: true,
   bytes: etcdserverpb.PutResponse.encode({ header: { revision: 7 } }).finish(),
 };
 
-function rangeAnswer(key: string, value: string): BatchAnswer {
+function rangeResponse(key: string, value: string): BatchCallResult {
   const kvs = [{ key: utf8(key), value: utf8(value), createRevision: 2, modRevision: 3, version: 2 }];
   return {
     ok: true,
@@ -71,7 +71,7 @@ function rangeAnswer(key: string, value: string): BatchAnswer {
   };
 }
 
-const unavailable: BatchAnswer = {
+const unavailable: BatchCallResult = {
   ok: false,
   code: 14,
   message: "etcdserver: no leader",
@@ -82,9 +82,9 @@ describe("QuorateClient", () => {
   it("sends the writes of one turn as one batch and its reads as another, and gives each its own response", async () => {
     const bench = new Bench();
     bench.serve((call) => {
-      if (call.kind === "put") return putAnswer;
+      if (call.kind === "put") return putResponse;
       const { key } = decodeMessage("RangeRequest", etcdserverpb.RangeRequest, call.bytes);
-      return rangeAnswer(textOf(key), `value of ${textOf(key)}`);
+      return rangeResponse(textOf(key), `value of ${textOf(key)}`);
     });
     const calls = Promise.all([bench.client.put("a", "1"), bench.client.get("b"), bench.client.get("c")]);
     const [put, b, c] = (await bench.outcomeOf(calls)) as Awaited<typeof calls>;
@@ -99,7 +99,7 @@ describe("QuorateClient", () => {
 
   it("sends a large range apart from other calls", async () => {
     const bench = new Bench();
-    bench.serve((call) => (call.kind === "put" ? putAnswer : rangeAnswer("k", "v")));
+    bench.serve((call) => (call.kind === "put" ? putResponse : rangeResponse("k", "v")));
     const { client } = bench;
     const calls = [
       client.put("a", "1"),
@@ -124,7 +124,7 @@ describe("QuorateClient", () => {
       if (kind === "txn")
         return { ok: true, bytes: etcdserverpb.TxnResponse.encode({ header: { revision: 9 } }).finish() };
       return kind === "range" && etcdserverpb.RangeRequest.decode(bytes).serializable
-        ? rangeAnswer("k", "v")
+        ? rangeResponse("k", "v")
         : undefined;
     });
     void Promise.allSettled([client.put("a", "1"), client.get("a")]);
@@ -138,7 +138,7 @@ describe("QuorateClient", () => {
 
   it("lets a write wait for a lost connection, sends it once, and tells the gateway its deadline", async () => {
     const bench = new Bench();
-    bench.serve(() => putAnswer);
+    bench.serve(() => putResponse);
     const deadlines: unknown[] = [];
     bench.gateway.subscribe(BATCH_SUBJECT, ({ headers }) => deadlines.push(headers?.["Grpc-Timeout"]));
     bench.network.disconnect("client");
@@ -165,7 +165,7 @@ describe("QuorateClient", () => {
 
   it("splits a turn's calls at 1000 calls and at 512 KiB", async () => {
     const bench = new Bench();
-    bench.serve(() => putAnswer);
+    bench.serve(() => putResponse);
     const many = Array.from({ length: 1500 }, (_, at) => bench.client.put(`k${at}`, "v"));
     await bench.outcomeOf(Promise.all(many));
     expect(bench.batches.map(({ length }) => length)).toEqual([1000, 500]);
@@ -178,7 +178,7 @@ describe("QuorateClient", () => {
 
   it("returns copies, since the transport reuses its buffers", async () => {
     const bench = new Bench();
-    bench.serve(() => rangeAnswer("k", "first"));
+    bench.serve(() => rangeResponse("k", "first"));
     const first = await bench.outcomeOf(bench.client.get("k"));
     await bench.outcomeOf(bench.client.get("another"));
     expect(first instanceof QuorateError ? first : first?.text).toBe("first");
@@ -189,7 +189,7 @@ describe("QuorateClient", () => {
     let refusals = 3;
     bench.serve(() => {
       refusals -= 1;
-      return refusals >= 0 ? unavailable : rangeAnswer("k", "v");
+      return refusals >= 0 ? unavailable : rangeResponse("k", "v");
     });
     const result = await bench.outcomeOf(bench.client.get("k"));
     expect(result).toMatchObject({ text: "v" });
@@ -259,7 +259,7 @@ describe("QuorateClient", () => {
 
   it("doesn't send a write that is aborted in the same turn", async () => {
     const bench = new Bench();
-    bench.serve(() => putAnswer);
+    bench.serve(() => putResponse);
     const controller = new AbortController();
     const write = bench.client.put("k", "v", { signal: controller.signal });
     controller.abort();
@@ -280,7 +280,7 @@ describe("QuorateClient", () => {
 
   it("refuses calls above its limit until others have ended", async () => {
     const bench = new Bench({ pendingCallsMax: 2 });
-    bench.serve(() => putAnswer);
+    bench.serve(() => putResponse);
     const both = Promise.all([bench.client.put("a", "1"), bench.client.put("b", "2")]);
     expect(await bench.outcomeOf(bench.client.put("c", "3"))).toMatchObject({ code: "RESOURCE_EXHAUSTED" });
     await bench.outcomeOf(both);
@@ -327,10 +327,10 @@ describe("QuorateClient", () => {
 
   it("reads the status and the members from subjects of their own", async () => {
     const bench = new Bench();
-    const answer = (subject: string, payload: Uint8Array): void => {
+    const respond = (subject: string, payload: Uint8Array): void => {
       bench.gateway.subscribe(subject, ({ reply }) => void bench.gateway.publish(reply!, payload));
     };
-    answer(
+    respond(
       "quorate.test.maintenance.status",
       etcdserverpb.StatusResponse.encode({
         header: { memberId: 0xabc, revision: 4 },
@@ -338,7 +338,7 @@ describe("QuorateClient", () => {
         raftTerm: 2,
       }).finish(),
     );
-    answer(
+    respond(
       "quorate.test.cluster.memberlist",
       etcdserverpb.MemberListResponse.encode({ members: [{ ID: 0xabc, name: "n1" }] }).finish(),
     );

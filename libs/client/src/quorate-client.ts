@@ -1161,7 +1161,7 @@ export class QuorateClient implements AsyncDisposable {
       login,
       spans,
       policy,
-      answered: (response) => (store.last = tryDecode(headerOf, response)),
+      onResponse: (response) => (store.last = tryDecode(headerOf, response)),
       // Queues release their jobs while the client is being closed.
       isClosed: () => this.#closed && ![...this.#openResources].some((open) => open instanceof LooseEnds),
       beforeWrite: () => this.#shared.starting.beforeWrite(),

@@ -7,7 +7,7 @@ import {
   etcdserverpb,
   offerRequestOf,
   signedId,
-  type BatchAnswer,
+  type BatchCallResult,
   type BatchCall,
 } from "@quorate/protocol";
 import {
@@ -123,13 +123,13 @@ export class MemoryCluster {
       this.#delayedBatches.push(calls);
       return;
     }
-    const answers = calls.map((call) => this.#call(call));
+    const responses = calls.map((call) => this.#call(call));
     if (this.compactsAfterBatch) this.#compact();
     if (this.unanswered > 0) this.unanswered -= 1;
-    else this.dependencies.transport.publish(reply!, encodeBatchResponse(answers));
+    else this.dependencies.transport.publish(reply!, encodeBatchResponse(responses));
   }
 
-  #call({ kind, bytes }: BatchCall): BatchAnswer {
+  #call({ kind, bytes }: BatchCall): BatchCallResult {
     if (kind === "range") {
       const result = this.#serveOffers(bytes) ?? this.#machine.read(decodeRead({ kind, bytes }));
       if (!result.ok || result.kind !== "range") return { ok: false, ...REFUSED };
@@ -167,7 +167,7 @@ export class MemoryCluster {
     if (offerRequest === undefined || !this.offersJobs) return undefined;
     const budget = { bytes: Infinity, rows: Infinity };
     const context = { store: this.#machine, budget, now: this.dependencies.clock.now() };
-    return this.#offers.answer({ kind: "slice", request: decodeRangeRequest(bytes) }, offerRequest, context);
+    return this.#offers.offerJobs({ kind: "slice", request: decodeRangeRequest(bytes) }, offerRequest, context);
   }
 
   #compact(): void {
@@ -203,10 +203,10 @@ export class MemoryCluster {
     return result.ok && result.kind === "range" ? result.response.kvs[0] : undefined;
   }
 
-  #serve(method: string, answer: (payload: Uint8Array) => Uint8Array | undefined): void {
+  #serve(method: string, respond: (payload: Uint8Array) => Uint8Array | undefined): void {
     const { transport, subjects } = this.dependencies;
     transport.subscribe(subjects.api("lease", method), ({ payload, reply }) => {
-      const bytes = answer(copyOf(payload));
+      const bytes = respond(copyOf(payload));
       if (bytes !== undefined) return transport.publish(reply!, bytes);
       const headers = {
         "Nats-Service-Error-Code": `${NOT_FOUND}`,

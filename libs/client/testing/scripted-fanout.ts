@@ -23,7 +23,7 @@ import type { Subjects } from "@quorate/wire";
 export class ScriptedFanout {
   readonly hub: WatchHub;
   /** Whether requests to open a stream get a response. */
-  answersOpen = true;
+  responsesOpen = true;
   /** Whether deliveries wait for the next put. */
   deliversLate = false;
   /** Returns etcd's error text if a request with this token must be rejected. */
@@ -113,7 +113,7 @@ export class ScriptedFanout {
     this.hub.open(stream, windowBytes, parts);
     this.#deliver.set(stream, deliver);
     this.hub.command(stream, 1, commands);
-    if (this.answersOpen) this.dependencies.transport.publish(reply!, encodeWatchOpened(this.#source));
+    if (this.responsesOpen) this.dependencies.transport.publish(reply!, encodeWatchOpened(this.#source));
     if (!this.deliversLate) this.flush();
   }
 

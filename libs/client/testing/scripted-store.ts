@@ -7,7 +7,7 @@ import {
   etcdserverpb,
   mvccpb,
   saturatingNumber,
-  type BatchAnswer,
+  type BatchCallResult,
 } from "@quorate/protocol";
 import type { InboundMessage } from "@quorate/transport";
 import type { MemoryNetwork } from "../../transport/testing/memory-network";
@@ -44,7 +44,7 @@ export class ScriptedStore {
   /** The number of range requests for a compacted revision. */
   refused = 0;
   /** Range requests with more keys get no response, as if it were too large for a message. */
-  answerKeysMax = Infinity;
+  responseKeysMax = Infinity;
   /** A revision with more events comes in parts. */
   partEventsMax = Infinity;
   beforeHistory: (() => void) | undefined;
@@ -60,11 +60,11 @@ export class ScriptedStore {
     const { network, subjects } = dependencies;
     const transport = network.connect("gateway");
     transport.subscribe(subjects.api("kv", "batch"), ({ payload, reply }: InboundMessage) => {
-      const answers = decodeBatchRequest(copyOf(payload)).map(({ kind, bytes }) =>
+      const responses = decodeBatchRequest(copyOf(payload)).map(({ kind, bytes }) =>
         kind === "range" ? this.#range(bytes) : this.#emptyTransaction(),
       );
-      if (this.#lastRangeKeys > this.answerKeysMax) return;
-      transport.publish(reply!, encodeBatchResponse(answers));
+      if (this.#lastRangeKeys > this.responseKeysMax) return;
+      transport.publish(reply!, encodeBatchResponse(responses));
     });
   }
 
@@ -163,14 +163,14 @@ export class ScriptedStore {
     return { ...query, next: { main: (this.revision + 1) as Revision, sub: 0 }, events };
   }
 
-  #emptyTransaction(): BatchAnswer {
+  #emptyTransaction(): BatchCallResult {
     return {
       ok: true,
       bytes: etcdserverpb.TxnResponse.encode({ header: { revision: this.revision } }).finish(),
     };
   }
 
-  #range(bytes: Uint8Array): BatchAnswer {
+  #range(bytes: Uint8Array): BatchCallResult {
     const request = decodeMessage("RangeRequest", etcdserverpb.RangeRequest, bytes);
     const { key, rangeEnd } = request;
     const requested = { revision: saturatingNumber(request.revision), limit: saturatingNumber(request.limit) };
@@ -190,14 +190,14 @@ export class ScriptedStore {
       .slice(0, requested.limit > 0 ? requested.limit : matches.length)
       .map(([name, version]) => ({ ...version, key: utf8(name), value: utf8(version.value) }));
     this.#lastRangeKeys = kvs.length;
-    const answer = etcdserverpb.RangeResponse.encode({
+    const response = etcdserverpb.RangeResponse.encode({
       header: { revision: this.revision },
       kvs,
       count: matches.length,
       more: kvs.length < matches.length,
     }).finish();
     this.afterRange?.();
-    return { ok: true, bytes: answer };
+    return { ok: true, bytes: response };
   }
 }
 

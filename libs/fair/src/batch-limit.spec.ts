@@ -6,11 +6,11 @@ const MIB = 1024 * 1024;
 /** Keeps `batches` full batches on their way to a leader. @returns The means of the second half of the run. */
 function flood(limit: BatchLimit, batches: number, mibPerSecond: number, fixedMs: () => number) {
   const mean = { ms: 0, cost: 0 };
-  for (let answer = 0; answer < 2000; answer += 1) {
+  for (let response = 0; response < 2000; response += 1) {
     const cost = limit.costFor(1n, 0);
     const ms = fixedMs() + ((batches * cost) / MIB / mibPerSecond) * 1000;
-    limit.answered(ms);
-    if (answer < 1000) continue;
+    limit.recordLatency(ms);
+    if (response < 1000) continue;
     mean.ms += ms / 1000;
     mean.cost += cost / 1000;
   }
@@ -21,7 +21,7 @@ describe("BatchLimit", () => {
   it("leaves batches whole while they are answered soon, and after one stall", () => {
     const limit = new BatchLimit();
     expect(flood(limit, 2, 200, () => 2).cost).toBeCloseTo(BATCH_COST.max);
-    limit.answered(5000);
+    limit.recordLatency(5000);
     expect(limit.costFor(1n, 0)).toBeGreaterThan(BATCH_COST.max * 0.9);
   });
 

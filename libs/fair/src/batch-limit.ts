@@ -24,7 +24,7 @@ export class BatchLimit {
   readonly #backlogs = new Map<bigint, { readonly client: string; readonly at: Instant }>();
 
   /** Records that the response to a batch took `ms`, and adjusts the limit. */
-  answered(ms: number): void {
+  recordLatency(ms: number): void {
     this.#slowAverageMs += (ms - this.#slowAverageMs) / 16;
     if (this.#probes !== undefined) return this.#probe(this.#probes, ms);
     this.#baselineMs = Math.min(this.#baselineMs, this.#slowAverageMs);

@@ -161,7 +161,7 @@ class Client {
   #read(chunk: Buffer): void {
     const bytes = this.#received.length === 0 ? chunk : Buffer.concat([this.#received, chunk]);
     let at = 0;
-    let answers = 0;
+    let responses = 0;
     while (bytes.length - at >= FRAME_HEAD_BYTES) {
       const end = at + FRAME_HEAD_BYTES + bytes.readUIntBE(at, 3);
       if (end > bytes.length) break;
@@ -170,24 +170,24 @@ class Client {
       if (type === FrameType.GOAWAY) throw new TypeError(`The server ended the connection`);
       if (type === FrameType.SETTINGS && (flags & Flag.ACK) === 0)
         this.#socket.write(frame(FrameType.SETTINGS, Flag.ACK, 0, Buffer.alloc(0)));
-      if (type === FrameType.HEADERS && (flags & Flag.END_STREAM) !== 0) answers += 1;
+      if (type === FrameType.HEADERS && (flags & Flag.END_STREAM) !== 0) responses += 1;
       at = end;
     }
     this.#received = bytes.subarray(at);
-    this.#pending -= answers;
+    this.#pending -= responses;
     if (this.#pending === 0) this.#done();
-    else this.#send(answers);
+    else this.#send(responses);
   }
 }
 
-async function answerOf(server: ChildProcess): Promise<number> {
-  const [answer] = (await once(server, "message")) as [number];
-  return answer;
+async function responseOf(server: ChildProcess): Promise<number> {
+  const [response] = (await once(server, "message")) as [number];
+  return response;
 }
 
 function processorTime(server: ChildProcess): Promise<number> {
   server.send("processor time");
-  return answerOf(server);
+  return responseOf(server);
 }
 
 function median(values: readonly number[]): number {
@@ -198,7 +198,7 @@ async function main(): Promise<void> {
   const runs = await Promise.all(
     IMPLEMENTATIONS.map(async (name) => {
       const server = fork(__filename, [name]);
-      return { name, server, client: new Client(await answerOf(server)), perSecond: [] as number[] };
+      return { name, server, client: new Client(await responseOf(server)), perSecond: [] as number[] };
     }),
   );
   for (const { client } of runs) await client.run(WARM_UP_REQUESTS);

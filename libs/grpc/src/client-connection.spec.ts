@@ -50,15 +50,15 @@ function frame(type: number, flags: number, stream: number, payload: Uint8Array)
   return Buffer.concat([head, payload]);
 }
 
-/** A server that sends frames in orders which Node's doesn't. `answer` is called when the message of a request has come. */
-function serveFrames(answer: (socket: Socket) => unknown): Promise<GrpcConnection> {
+/** A server that sends frames in orders which Node's doesn't. `respond` is called when the message of a request has come. */
+function serveFrames(respond: (socket: Socket) => unknown): Promise<GrpcConnection> {
   return connectTo(
     createTcpServer((socket) => {
       const ignore = (): void => undefined;
       const others = { headers: ignore, reset: ignore, settings: ignore, ping: ignore, windowUpdate: ignore };
       const reader = new FrameReader({
         ...others,
-        data: (_stream, data) => data.length > 0 && answer(socket),
+        data: (_stream, data) => data.length > 0 && respond(socket),
       });
       socket.on("error", ignore).on("data", (chunk: Buffer) => reader.read(chunk));
       socket.write(frame(FrameType.SETTINGS, 0, 0, Buffer.of()));
@@ -84,10 +84,10 @@ function call(
   connection: GrpcConnection,
   request: Uint8Array,
   token?: string,
-): Promise<GrpcStatus & { answer: string }> {
+): Promise<GrpcStatus & { response: string }> {
   return new Promise((resolve) =>
     connection.call("/a.B/C", request, { timeoutMs: 10_000, token }, (status, bytes) =>
-      resolve({ ...status, answer: Buffer.from(bytes ?? []).toString("latin1") }),
+      resolve({ ...status, response: Buffer.from(bytes ?? []).toString("latin1") }),
     ),
   );
 }
@@ -99,9 +99,9 @@ describe("a connection to a client address", () => {
       const connection = await serve(echo, settings);
       const requests = [0, 1, 16_379, 70_000, 1.5 * MIB, 5].map((bytes) => randomBytes(bytes));
       const results = await Promise.all(requests.map((request) => call(connection, request)));
-      const outcomes = results.map(({ code, answer }, at) => [
+      const outcomes = results.map(({ code, response }, at) => [
         code,
-        answer === requests[at]!.toString("latin1"),
+        response === requests[at]!.toString("latin1"),
       ]);
       expect(outcomes).toEqual(requests.map(() => [0, true]));
     },
@@ -111,7 +111,7 @@ describe("a connection to a client address", () => {
     const connection = await serve((stream, token) =>
       begin(stream).end(framed(Buffer.from(`${String(token).length}`))),
     );
-    expect((await call(connection, Buffer.of(), "t".repeat(40_000))).answer).toBe("40000");
+    expect((await call(connection, Buffer.of(), "t".repeat(40_000))).response).toBe("40000");
   });
 
   it("stops the server while a stream is paused, serves other calls meanwhile, and loses nothing", async () => {
@@ -154,7 +154,7 @@ describe("a connection to a client address", () => {
       stream.session!.goaway();
       return echo(stream);
     });
-    expect(await call(connection, Buffer.from("last"))).toMatchObject({ code: 0, answer: "last" });
+    expect(await call(connection, Buffer.from("last"))).toMatchObject({ code: 0, response: "last" });
     expect(connection.isOpen).toBe(false);
     expect((await call(connection, Buffer.of())).code).toBe(GrpcCode.UNAVAILABLE);
   });
@@ -178,12 +178,12 @@ describe("a connection to a client address", () => {
     const server = createServer();
     const asked = once(server, "stream");
     const connection = await connectTo(server);
-    const answered = call(connection, Buffer.of());
+    const responded = call(connection, Buffer.of());
     const [stream, headers] = (await asked) as [ServerHttp2Stream, Record<string, string>];
     stream.on("error", () => undefined).respond({ ":status": 503 });
     stream.end("no healthy upstream");
     expect(headers[":authority"]).toBe(`127.0.0.1:${(server.address() as AddressInfo).port}`);
-    expect(await answered).toMatchObject({
+    expect(await responded).toMatchObject({
       code: GrpcCode.UNAVAILABLE,
       message: "the server answers with HTTP status 503",
     });
@@ -239,13 +239,13 @@ describe("a connection to a client address", () => {
     const asked = once(server, "stream");
     const clock = new VirtualTime();
     const connection = await connectTo(server, clock);
-    const answered = call(connection, Buffer.of());
+    const responded = call(connection, Buffer.of());
     const [stream] = (await asked) as [ServerHttp2Stream];
     stream.session!.goaway(0, stream.id);
     while (connection.isOpen) await new Promise(setImmediate);
     clock.advance(60_000);
     begin(stream).end();
-    expect((await answered).code).toBe(0);
+    expect((await responded).code).toBe(0);
   });
 
   it("ends a call at its deadline if the server hangs", async () => {

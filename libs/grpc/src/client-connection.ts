@@ -38,10 +38,10 @@ export interface StreamListener {
 /** The largest messages, in bytes. A call with a larger one fails with RESOURCE_EXHAUSTED. */
 export interface MessageLimits {
   readonly request: number;
-  readonly answer: number;
+  readonly response: number;
 }
 
-const NO_LIMITS: MessageLimits = { request: Infinity, answer: Infinity };
+const NO_LIMITS: MessageLimits = { request: Infinity, response: Infinity };
 
 export interface DialOptions {
   readonly bytesMax?: MessageLimits;
@@ -155,24 +155,24 @@ export class GrpcConnection implements Disposable {
     path: string,
     request: Uint8Array,
     { timeoutMs, token }: CallOptions,
-    done: (status: GrpcStatus, answer: Uint8Array | undefined) => void,
+    done: (status: GrpcStatus, response: Uint8Array | undefined) => void,
   ): void {
     if (request.length > this.bytesMax.request) {
       const message = `trying to send message larger than max (${request.length} vs. ${this.bytesMax.request})`;
       return process.nextTick(done, { code: GrpcCode.RESOURCE_EXHAUSTED, message }, undefined);
     }
-    let answer: Uint8Array | undefined;
+    let response: Uint8Array | undefined;
     let hasTimedOut = false;
     this.#openCalls += 1;
     const stream = this.#open(
       path,
       { "grpc-timeout": `${Math.ceil(timeoutMs)}m`, token },
       {
-        message: (message) => (answer = message),
+        message: (message) => (response = message),
         ended: (status) => {
           this.#openCalls -= 1;
           deadline.cancel();
-          if (!hasTimedOut) done(status, answer);
+          if (!hasTimedOut) done(status, response);
         },
       },
     );
@@ -238,7 +238,7 @@ export class GrpcConnection implements Disposable {
     });
     const id = stream.id ?? 0;
     this.#openStreams += 1;
-    const reader = new MessageReader("", this.bytesMax.answer); // no request accepts a compression
+    const reader = new MessageReader("", this.bytesMax.response); // no request accepts a compression
     let status: GrpcStatus | undefined;
     let failure = "";
     const readHeaders = (received: IncomingHttpHeaders): void => {
@@ -252,7 +252,7 @@ export class GrpcConnection implements Disposable {
       for (let next = reader.next(); next !== undefined; next = reader.next()) {
         if (!(next instanceof Uint8Array)) {
           if (next.code === "message-too-large")
-            status = { code: GrpcCode.RESOURCE_EXHAUSTED, message: next.detail, wasAnswered: true };
+            status = { code: GrpcCode.RESOURCE_EXHAUSTED, message: next.detail, gotResponse: true };
           return void stream.destroy(new Error(next.detail));
         }
         listener.message(next);

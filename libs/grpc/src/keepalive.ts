@@ -44,10 +44,10 @@ export function keepAlive(
 
 function limitPings(connection: Http2Connection, clock: Clock, minMs: number): void {
   const guard = new PingGuard({ minMs, idleMinMs: IDLE_MIN_TIME_MS });
-  let answerFrames = 0;
+  let responseFrames = 0;
   connection.on("ping", () => {
-    if (connection.answerFrames > answerFrames) guard.sent();
-    answerFrames = connection.answerFrames;
+    if (connection.responseFrames > responseFrames) guard.sent();
+    responseFrames = connection.responseFrames;
     if (!guard.pinged(clock.now(), connection.streamCount > 0) || connection.destroyed) return;
     connection.goaway(ErrorCode.ENHANCE_YOUR_CALM, Buffer.from("too_many_pings"));
     connection.destroy();

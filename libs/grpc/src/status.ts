@@ -31,7 +31,7 @@ export interface GrpcStatus {
   /** True if the server has certainly not begun the call, so that even a write may be repeated. */
   readonly wasNotSent?: boolean;
   /** The server has answered, but the response was too large for this client. */
-  readonly wasAnswered?: boolean;
+  readonly gotResponse?: boolean;
 }
 
 /** Go's names of the codes, by number. Metrics and error texts use them. */

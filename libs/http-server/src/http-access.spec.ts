@@ -1,11 +1,11 @@
 import type { OutgoingHttpHeaders } from "node:http";
 import { HttpAccess, type AccessOptions } from "./http-access";
-import { answerText, type HttpRequest, type HttpResponse } from "./http-exchange";
+import { sendPlainText, type HttpRequest, type HttpResponse } from "./http-exchange";
 
 const BROWSER = { "user-agent": "Mozilla/5.0", "accept-language": "en" };
 
 /** @returns The status and the allowed origin. */
-function answer(
+function respond(
   options: Partial<AccessOptions>,
   headers: HttpRequest["headers"],
   method = "GET",
@@ -19,7 +19,7 @@ function answer(
     end: () => undefined,
   } as unknown as HttpResponse;
   const access = new HttpAccess({ ownUrls: ["http://Own:2379"], ...options });
-  const handler = access.guard((_request, given) => answerText(given, 200, ""));
+  const handler = access.guard((_request, given) => sendPlainText(given, 200, ""));
   handler({ method, headers: { host: "own:2379", ...headers } } as HttpRequest, response, isEncrypted);
   return sent;
 }
@@ -34,7 +34,7 @@ describe("HttpAccess", () => {
     [["https://a"], undefined, [200, undefined]],
   ])("with --cors %j answers the origin %s with %j", (corsOrigins, origin, expected) => {
     for (const method of ["GET", "POST", "OPTIONS"])
-      expect(answer({ corsOrigins }, { ...(origin !== undefined && { origin }) }, method)).toEqual(expected);
+      expect(respond({ corsOrigins }, { ...(origin !== undefined && { origin }) }, method)).toEqual(expected);
   });
 
   it.each([
@@ -45,7 +45,7 @@ describe("HttpAccess", () => {
     [{ origin: "http://own:8080", "sec-fetch-site": "same-site" }, 403],
     [{ origin: "https://proxy", "sec-fetch-site": "same-origin" }, 200],
   ])("by default answers a POST with %j with %d", (headers, status) => {
-    expect(answer({}, headers, "POST")[0]).toBe(status);
+    expect(respond({}, headers, "POST")[0]).toBe(status);
   });
 
   it.each([
@@ -60,10 +60,10 @@ describe("HttpAccess", () => {
     ["10.0.0.1.other.example", 421],
   ])("answers a browser that uses the host %s with %d, and with TLS always", (host, status) => {
     const options = { corsOrigins: ["https://proxy.example"] };
-    expect(answer(options, { host, ...BROWSER })[0]).toBe(status);
-    expect(answer(options, { host, ...BROWSER, "user-agent": "changed" })[0]).toBe(status);
-    expect(answer(options, { host, origin: `http://${host.toLowerCase()}` }, "POST")[0]).toBe(status);
-    expect(answer(options, { host, ...BROWSER }, "GET", true)[0]).toBe(200);
+    expect(respond(options, { host, ...BROWSER })[0]).toBe(status);
+    expect(respond(options, { host, ...BROWSER, "user-agent": "changed" })[0]).toBe(status);
+    expect(respond(options, { host, origin: `http://${host.toLowerCase()}` }, "POST")[0]).toBe(status);
+    expect(respond(options, { host, ...BROWSER }, "GET", true)[0]).toBe(200);
   });
 
   it.each([
@@ -71,7 +71,7 @@ describe("HttpAccess", () => {
     ["GET", { "user-agent": "node", "accept-language": "*", "sec-fetch-mode": "cors" }],
     ["POST", { "user-agent": "Mozilla/5.0 PowerShell/7" }],
   ])("lets a program use any host: %s %j", (method, headers) => {
-    expect(answer({}, { host: "alias:2379", ...headers }, method)[0]).toBe(200);
+    expect(respond({}, { host: "alias:2379", ...headers }, method)[0]).toBe(200);
   });
 
   it.each([
@@ -102,8 +102,8 @@ describe("HttpAccess", () => {
     [{ host: undefined }, 421],
   ])("with --host-whitelist good,::1 answers %j with %d, and with TLS or * always", (headers, status) => {
     const hostWhitelist = ["good", "::1"];
-    expect(answer({ hostWhitelist }, headers)[0]).toBe(status);
-    expect(answer({ hostWhitelist }, headers, "GET", true)[0]).toBe(200);
-    expect(answer({ hostWhitelist: ["*"] }, { ...headers, ...BROWSER })[0]).toBe(200);
+    expect(respond({ hostWhitelist }, headers)[0]).toBe(status);
+    expect(respond({ hostWhitelist }, headers, "GET", true)[0]).toBe(200);
+    expect(respond({ hostWhitelist: ["*"] }, { ...headers, ...BROWSER })[0]).toBe(200);
   });
 });

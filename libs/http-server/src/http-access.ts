@@ -8,7 +8,7 @@
  */
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
-import { answerText, type HttpRequest, type HttpResponse } from "./http-exchange";
+import { sendPlainText, type HttpRequest, type HttpResponse } from "./http-exchange";
 
 /**
  * Handles a request.
@@ -56,7 +56,7 @@ export class HttpAccess {
   guard(handler: ConnectionHandler): ConnectionHandler {
     return (request, response, isEncrypted) => {
       const refusal = this.refusalOf(request, isEncrypted);
-      if (refusal !== undefined) return answerText(response, refusal.status, `${refusal.text}\n`);
+      if (refusal !== undefined) return sendPlainText(response, refusal.status, `${refusal.text}\n`);
       const { origin } = request.headers;
       if (this.#origins.has("*"))
         addHeaders(response, { ...CORS_HEADERS, "Access-Control-Allow-Origin": "*" });

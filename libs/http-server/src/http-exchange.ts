@@ -44,7 +44,7 @@ export interface HttpResponse {
 /** Answers the requests for one path, also invalid ones. The response may be sent later. */
 export type HttpHandler = (request: HttpRequest, response: HttpResponse) => void;
 
-export function answer(
+export function sendResponse(
   response: HttpResponse,
   status: number,
   contentType: string,
@@ -56,22 +56,22 @@ export function answer(
   response.end(body);
 }
 
-export function answerJson(
+export function sendJson(
   response: HttpResponse,
   status: number,
   json: Uint8Array,
   headers?: OutgoingHttpHeaders,
 ): void {
-  answer(response, status, "application/json", json, headers);
+  sendResponse(response, status, "application/json", json, headers);
 }
 
-export function answerText(
+export function sendPlainText(
   response: HttpResponse,
   status: number,
   text: string,
   headers?: OutgoingHttpHeaders,
 ): void {
-  answer(response, status, "text/plain; charset=utf-8", utf8(text), headers);
+  sendResponse(response, status, "text/plain; charset=utf-8", utf8(text), headers);
 }
 
 export function queryOf({ url }: HttpRequest): URLSearchParams {

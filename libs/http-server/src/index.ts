@@ -1,8 +1,8 @@
 export { HttpAccess, type AccessOptions, type ConnectionHandler } from "./http-access";
 export {
-  answer,
-  answerJson,
-  answerText,
+  sendResponse,
+  sendJson,
+  sendPlainText,
   queryOf,
   type HttpHandler,
   type HttpRequest,

@@ -1,14 +1,14 @@
-import { answerText, type HttpHandler } from "./http-exchange";
+import { sendPlainText, type HttpHandler } from "./http-exchange";
 
 /** Returns a handler that routes `GET` and `HEAD` requests by their path. As in etcd, `OPTIONS` succeeds for every path, for the CORS preflight requests of browsers. */
 export function pageHandler(routes: ReadonlyMap<string, HttpHandler>): HttpHandler {
   return (request, response) => {
     const { method } = request;
-    if (method === "OPTIONS") return answerText(response, 200, "");
+    if (method === "OPTIONS") return sendPlainText(response, 200, "");
     const handler = routes.get(pathOf(request));
-    if (handler === undefined) return answerText(response, 404, "404 page not found\n");
+    if (handler === undefined) return sendPlainText(response, 404, "404 page not found\n");
     if (method === "GET" || method === "HEAD") return handler(request, response);
-    answerText(response, 405, "Method Not Allowed\n", { Allow: "GET" }); // etcd's `Allow` header names only GET
+    sendPlainText(response, 405, "Method Not Allowed\n", { Allow: "GET" }); // etcd's `Allow` header names only GET
   };
 }
 

@@ -344,14 +344,14 @@ export interface VoterFacts {
   /** In hexadecimal. */
   readonly id: string;
   readonly isUnstarted: boolean;
-  readonly answers: boolean;
+  readonly isResponding: boolean;
 }
 
 /** Returns a problem if a voter that was added but never started costs the quorum. A new voter counts at once, and removing it needs a quorum too. */
 export function unstartedVoterProblem(voters: readonly VoterFacts[]): Problem | undefined {
-  const unresponsive = voters.filter(({ answers: isResponding }) => !isResponding);
+  const unresponsive = voters.filter(({ isResponding }) => !isResponding);
   const unstarted = unresponsive.filter(({ isUnstarted }) => isUnstarted);
-  if (unstarted.length === 0 || includesMajority(voters, ({ answers: isResponding }) => isResponding)) return undefined;
+  if (unstarted.length === 0 || includesMajority(voters, ({ isResponding }) => isResponding)) return undefined;
   const ids = unstarted.map(({ id }) => id);
   const startedCount = voters.length - unstarted.length;
   const canRemove = isMajority(startedCount, voters.length);

@@ -34,7 +34,7 @@ export interface TimelineCursor {
   readonly revision: number;
 }
 
-export interface TimelineAnswer {
+export interface TimelineResponse {
   readonly events?: readonly EventRecord[] | undefined;
   readonly times?: readonly RevisionTime[] | undefined;
   readonly spans?: readonly RevisionSpan[] | undefined;

@@ -167,7 +167,7 @@ export function majorityProblem({ members }: BasicOverview): Problem | undefined
   return unstartedVoterProblem(
     members
       .filter(isShownAsVoter)
-      .map(({ id, isUnstarted = false, state }) => ({ id, isUnstarted, answers: state !== undefined })),
+      .map(({ id, isUnstarted = false, state }) => ({ id, isUnstarted, isResponding: state !== undefined })),
   );
 }
 

@@ -1,6 +1,6 @@
 export { isRelistedByForce, membersToCall, urlsAfterRecovery, watchedUrls } from "./addresses";
 export * from "./advice";
-export { areBackupsGivenUp, founderAnswer } from "./bootstrap";
+export { areBackupsGivenUp, initialMemberResponse } from "./bootstrap";
 export * from "./data-directory";
 export * from "./facts";
 export { reportForAwaitedVoter } from "./join";

@@ -2,11 +2,11 @@ import type { Facts, Flags } from "../src/facts";
 import { advised, EMPTY, type Heard } from "./starting-member";
 
 export const FOUNDERS = [2n, 1n, 3n].map((id) => ({ id, name: `m${id}` }));
-export const EMPTY_ANSWER = { kind: "empty", directoryId: "e", without: [] };
+export const EMPTY_RESPONSE = { kind: "empty", directoryId: "e", without: [] };
 
 /** Returns the responses of m2 and m3. */
-export function answering(...answers: (object | undefined)[]): Heard {
-  return { founders: answers.map((answer, index) => ({ id: BigInt(index + 2), name: `m${index + 2}`, answer })) };
+export function peerResponses(...responses: (object | undefined)[]): Heard {
+  return { founders: responses.map((response, index) => ({ id: BigInt(index + 2), name: `m${index + 2}`, response })) };
 }
 
 /**

@@ -1,11 +1,11 @@
 import { describeRefusal, describeWait, noteText } from "../src/advice";
-import type { Answers, Facts, Flags, Folder, Greeting, Notice, OwnData } from "../src/facts";
+import type { QueryResponses, Facts, Flags, Folder, Greeting, Notice, OwnData } from "../src/facts";
 import { ACTIVE_RECORD, NO_RECORD, type Identity, type MemberRecord, type Retired } from "../src/record";
 import { decide } from "../src/start";
 import type { Step } from "../src/step";
 
 /** Responses to a starting member's queries. Each needs only the fields that the test depends on. */
-export type Heard = Partial<Record<keyof Answers, unknown>>;
+export type Heard = Partial<Record<keyof QueryResponses, unknown>>;
 
 export const FLAGS: Flags = {
   name: "m1",
@@ -75,7 +75,7 @@ export const OFFLINE = { network: undefined };
 /** Matches the step in which a member stores a new random id, to ask the leader for admission. */
 export const DRAWS_NEW_ID = { kind: "write", record: { membership: { state: "joining", memberId: 77n } } };
 
-const NO_PEER_RESPONDS: Partial<Answers> = {
+const NO_PEER_RESPONDS: Partial<QueryResponses> = {
   greetings: [],
   callers: [],
   founders: [],
@@ -154,7 +154,7 @@ export function factsOf(
   return {
     flags: { ...FLAGS, ...flags },
     folder: { path: "dir", contents: "member", record: RUN, ...folder },
-    heard: { ...NO_PEER_RESPONDS, ...(responses as Partial<Answers>) },
+    heard: { ...NO_PEER_RESPONDS, ...(responses as Partial<QueryResponses>) },
     network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: [] },
     drawn: { directoryId: "new", memberId: 77n, clusterId: { renamed: 20n, separated: 21n } },
     met: [],

@@ -41,7 +41,7 @@ export interface MemoryBudget {
   readonly entryCacheBytes: number;
   readonly keyValueCache: CacheBudget;
   /** The pool of buffers that large responses reuse. */
-  readonly keptAnswerBytes: number;
+  readonly keptResponseBytes: number;
   /** The window of the newest events, from which lagging watchers catch up. */
   readonly eventWindowBytes: number;
 
@@ -54,13 +54,13 @@ export interface MemoryBudget {
   readonly incompleteBytes: number;
   /** The large requests that clients may be sending at the same time. Further ones wait. `undefined` means no limit, which saves a round trip. */
   readonly largeRequestBytes: number | undefined;
-  readonly largeAnswerBytes: number;
+  readonly largeResponseBytes: number;
   /** The changes that the applier collects before it writes them. An entry with more is written in steps. */
   readonly applyStepBytes: number;
   /** The key-values that the applier reads for the responses of one batch. Further ones are read while they are sent. */
-  readonly applyAnswerBytes: number;
+  readonly applyResponseBytes: number;
   /** The largest response that is buffered in full: by the gateway to send it over NATS or as JSON, and by the applier to sort it in one pass. */
-  readonly wholeAnswerBytes: number;
+  readonly wholeResponseBytes: number;
   /** Events that wait for the client of one watch stream. */
   readonly watchStreamBytes: number;
   /** The event buffers of all watch streams together. A new stream gets this, divided by the number of streams. */
@@ -104,7 +104,7 @@ export function memoryBudget(configuredLimit: number | undefined, limit = memory
   const divisibleBytes = bytes - FIXED_BYTES;
   const portion = (divisor: number, min: number, max: number): number =>
     Math.min(max, Math.max(min, Math.floor(divisibleBytes / divisor / KIB) * KIB));
-  const largeAnswerBytes = portion(3.5, 24 * MIB, 512 * MIB);
+  const largeResponseBytes = portion(3.5, 24 * MIB, 512 * MIB);
   const pressureBytes = bytes - portion(2.4, 44 * MIB, 1024 * MIB);
   return {
     limit,
@@ -121,7 +121,7 @@ export function memoryBudget(configuredLimit: number | undefined, limit = memory
       bytesMax: portion(2, 4 * MIB, 7168 * MIB),
       freeBytes: Math.floor(pressureBytes / 3),
     },
-    keptAnswerBytes: portion(16, 0, 32 * MIB),
+    keptResponseBytes: portion(16, 0, 32 * MIB),
     eventWindowBytes: portion(40, 2 * MIB, 32 * MIB),
 
     uncommittedBytes: portion(16, 8 * MIB, 32 * MIB),
@@ -129,10 +129,10 @@ export function memoryBudget(configuredLimit: number | undefined, limit = memory
     queueBytes: portion(6, 12 * MIB, 128 * MIB),
     incompleteBytes: portion(7, 20 * MIB, 256 * MIB),
     largeRequestBytes: bytes < AMPLE_BYTES ? portion(24, 4 * MIB, 32 * MIB) : undefined,
-    largeAnswerBytes,
+    largeResponseBytes,
     applyStepBytes: portion(48, 4 * MIB, 256 * MIB),
-    applyAnswerBytes: 2 * MIB,
-    wholeAnswerBytes: portion(7, 16 * MIB, 2048 * MIB),
+    applyResponseBytes: 2 * MIB,
+    wholeResponseBytes: portion(7, 16 * MIB, 2048 * MIB),
     watchStreamBytes: portion(1024, 128 * KIB, MIB),
     watchWindowsBytes: portion(48, 2 * MIB, Infinity),
     transferBytes: portion(56, 3.5 * MIB, 24 * MIB),
@@ -149,7 +149,7 @@ export function memoryBudget(configuredLimit: number | undefined, limit = memory
 
     brokerGrowthPercent: bytes < AMPLE_BYTES ? 100 : 400,
     brokerBytes: portion(1.5, 320 * MIB, Infinity),
-    brokerPendingBytes: Math.min(64 * MIB, largeAnswerBytes + 8 * MIB),
+    brokerPendingBytes: Math.min(64 * MIB, largeResponseBytes + 8 * MIB),
   };
 }
 

@@ -90,7 +90,7 @@ describe("memoryBudget", () => {
     expect(budgetOf(2048)).toMatchObject({
       queueBytes: 128 * MIB,
       incompleteBytes: 256 * MIB,
-      largeAnswerBytes: 512 * MIB,
+      largeResponseBytes: 512 * MIB,
       largeRequestBytes: undefined,
       entryCacheBytes: 16 * MIB,
       keyValueCache: { bytesMin: 32 * MIB, bytesMax: 936 * MIB },

@@ -1,5 +1,5 @@
-export { isDeletionTooLarge, isTxnTooLarge, type AnswerLimits } from "./transactions/answer-bytes";
-export { AnswerRoom } from "./ranges/answer-room";
+export { isDeletionTooLarge, isTxnTooLarge, type ResponseSizeLimits } from "./transactions/answer-bytes";
+export { ResponseBudget } from "./ranges/answer-room";
 export { ByteReader } from "./rows/byte-reader";
 export { ByteWriter } from "./rows/byte-writer";
 export {

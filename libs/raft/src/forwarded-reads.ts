@@ -43,7 +43,7 @@ export class ForwardedReads {
   }
 
   /** Returns the reads in batch `id`, or none if that batch has already timed out or was answered. */
-  answered(id: number): readonly number[] {
+  completeBatch(id: number): readonly number[] {
     if (this.#inFlight?.id !== id) return [];
     const { reads } = this.#inFlight;
     this.#inFlight = undefined;
@@ -58,7 +58,7 @@ export class ForwardedReads {
   tick(): readonly number[] {
     if (this.#inFlight === undefined) return [];
     this.#inFlight.ticks += 1;
-    return this.#inFlight.ticks < this.#limits.timeoutTicks ? [] : this.answered(this.#inFlight.id);
+    return this.#inFlight.ticks < this.#limits.timeoutTicks ? [] : this.completeBatch(this.#inFlight.id);
   }
 
   /** Removes and returns all pending reads, because the leader or the term changed. */

@@ -11,7 +11,7 @@ import { FollowerRole } from "./roles/follower";
 import { LeaderRole } from "./roles/leader";
 import { RaftMember } from "./member/member";
 import type { RoleBehaviour, Transitions } from "./roles/role-behaviour";
-import { answerPreVote, answerVote, isSticky } from "./roles/votes";
+import { respondToPreVote, respondToVote, isSticky } from "./roles/votes";
 import { IncomingSnapshot } from "./snapshot/incoming-snapshot";
 import { LogCompaction } from "./snapshot/log-compaction";
 import type { RaftStart } from "./start";
@@ -139,7 +139,7 @@ export class Raft {
         break;
       case "witness-answered":
         if (input.headStartTicks !== undefined) this.#member.witness.headStartTicks = input.headStartTicks;
-        if (this.#member.witness.answered(input.object, input.state)) this.#role.claimConfirmed();
+        if (this.#member.witness.handleResponse(input.object, input.state)) this.#role.claimConfirmed();
         break;
       case "member-stops":
         if (input.member === this.#member.id) this.#member.witness.stops();
@@ -221,7 +221,7 @@ export class Raft {
 
     if (message.kind === "pre-vote" || message.kind === "pre-vote-response") this.#learnCommitted(message.committed);
     // The term in a pre-vote and in its grant is a future term that no member has entered.
-    if (message.kind === "pre-vote") return answerPreVote(this.#member, this.#role, from, message);
+    if (message.kind === "pre-vote") return respondToPreVote(this.#member, this.#role, from, message);
     if (message.kind === "pre-vote-response" && message.granted) {
       if (message.term === this.#member.term + 1) this.#role.receive(from, message);
       return;
@@ -245,7 +245,7 @@ export class Raft {
     } else if (fromLeader && (this.#role.role === "candidate" || this.#role.role === "pre-candidate")) {
       this.#follow(message.term, from);
     }
-    if (message.kind === "vote") answerVote(this.#member, this.#role, from, message);
+    if (message.kind === "vote") respondToVote(this.#member, this.#role, from, message);
     else this.#role.receive(from, message);
   }
 

@@ -127,7 +127,7 @@ export class TimedCluster {
     else {
       const { headStartTicks } = this;
       const input = (): RaftInput => ({
-        ...this.store.answer(request),
+        ...this.store.respond(request),
         ...(headStartTicks !== undefined && { headStartTicks }),
       });
       this.#scheduled.push({ at: this.#now + this.storeTicks, to, input });

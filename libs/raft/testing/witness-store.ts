@@ -3,7 +3,7 @@ import type { RaftInput } from "../src/input";
 import type { MemberId, ObjectState } from "../src/types";
 
 export type WitnessRequest = Extract<RaftEffect, { kind: "ask-witness" }>;
-export type WitnessAnswer = Extract<RaftInput, { kind: "witness-answered" }>;
+export type WitnessResponse = Extract<RaftInput, { kind: "witness-answered" }>;
 
 /** An in-memory store with the guarantees on which the witness relies. */
 export class WitnessStore {
@@ -32,7 +32,7 @@ export class WitnessStore {
     return half === undefined ? { kind: "open" } : { kind: "claimed", half };
   }
 
-  answer({ object: witnessKey, claim }: WitnessRequest): WitnessAnswer {
+  respond({ object: witnessKey, claim }: WitnessRequest): WitnessResponse {
     if (claim !== undefined && this.stateOf(witnessKey).kind === "open") this.claims.set(witnessKey, claim);
     return { kind: "witness-answered", object: witnessKey, state: this.stateOf(witnessKey) };
   }

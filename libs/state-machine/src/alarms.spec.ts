@@ -145,7 +145,7 @@ describe("alarms", () => {
   });
 
   it("return the alarm that is activated, already active, or deactivated", () => {
-    const answers = applied(
+    const responses = applied(
       new StateFixture(),
       alarm("deactivate", "no-space"),
       alarm("activate", "no-space"),
@@ -157,7 +157,7 @@ describe("alarms", () => {
     ).map((outcome) =>
       outcome.ok && outcome.response.kind === "alarm" ? outcome.response.response.alarms.length : -1,
     );
-    expect(answers).toEqual([0, 1, 1, 0, 0, 1, 0]);
+    expect(responses).toEqual([0, 1, 1, 0, 0, 1, 0]);
   });
 
   it("refuse commands while at least one member has the alarm", () => {

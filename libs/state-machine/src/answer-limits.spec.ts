@@ -3,7 +3,7 @@ import { deleteRequest, putRequest, rangeRequest, txnRequest } from "../../mvcc/
 import { StateFixture } from "../testing/state-fixture";
 import type { Command, CommandOutcome } from "./types";
 
-jest.mock("./answer-limits", () => ({ ANSWER_LIMITS: { answerBytesMax: 1000, keyValueBytesMax: 500 } }));
+jest.mock("./answer-limits", () => ({ ANSWER_LIMITS: { responseBytesMax: 1000, keyValueBytesMax: 500 } }));
 
 function applied(state: StateFixture, ...commands: readonly Command[]): readonly CommandOutcome[] {
   return state.apply([state.entry(...commands)]).outcomes[0]!;

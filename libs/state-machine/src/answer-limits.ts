@@ -1,5 +1,5 @@
 /** The largest response: the largest message that gRPC clients accept, minus space for the header. */
-export const ANSWER_BYTES_MAX = 2 ** 31 - 1024;
+export const RESPONSE_BYTES_MAX = 2 ** 31 - 1024;
 
 /**
  * The largest request size that a gateway can be set to, which also limits a key-value. etcd recommends at most 10 MiB. With twice
@@ -8,7 +8,7 @@ export const ANSWER_BYTES_MAX = 2 ** 31 - 1024;
 export const REQUEST_BYTES_LIMIT = 16 * 1024 * 1024;
 
 /** The limits for the response of a write. They decide whether a command runs, so a change needs a new cluster version. */
-export const ANSWER_LIMITS = {
-  answerBytesMax: ANSWER_BYTES_MAX,
+export const RESPONSE_LIMITS = {
+  responseBytesMax: RESPONSE_BYTES_MAX,
   keyValueBytesMax: REQUEST_BYTES_LIMIT,
 } as const;

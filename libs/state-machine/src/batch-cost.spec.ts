@@ -157,7 +157,7 @@ describe("the cost of a batch", () => {
   }
 
   it.each(READING)("has no responses that nobody waits for: %s", (_what, commands) => {
-    expect(heldBytes(firstBatch(commands, { answered: new Set() }).outcomes)).toBe(0);
+    expect(heldBytes(firstBatch(commands, { awaitedIndexes: new Set() }).outcomes)).toBe(0);
   });
 
   it.each(READING)("ends it when its responses hold enough: %s", (_what, commands) => {

@@ -1,5 +1,5 @@
 export { StateMachine, type StateMachineDependencies, type StateMachineOptions } from "./state-machine";
-export { ANSWER_BYTES_MAX, REQUEST_BYTES_LIMIT } from "./answer-limits";
+export { RESPONSE_BYTES_MAX, REQUEST_BYTES_LIMIT } from "./answer-limits";
 export * from "./apply-reports";
 export { withoutTokenKey } from "./auth-row";
 export * from "./cluster-version";

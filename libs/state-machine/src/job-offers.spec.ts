@@ -82,7 +82,7 @@ class OffersBench {
     rows = 1000,
   ): string | undefined {
     const budget = { bytes: Infinity, rows };
-    const outcome = this.#offers.answer(
+    const outcome = this.#offers.offerJobs(
       { kind: "slice", request: { ...READY, ...range }, ...(this.caller && { caller: this.caller }) },
       { worker, fromFront: false, withoutValue: "", isLeaving: false, ...asked },
       { store: this.store, budget, now: this.now },
@@ -192,11 +192,11 @@ describe("the offers of jobs", () => {
   it("are made only to a user who may read and write the jobs", () => {
     const bench = new OffersBench("abcd");
     bench.addUsers();
-    const answers = ["read", "write", "nobody", "read-write"].map((user) => {
+    const responses = ["read", "write", "nobody", "read-write"].map((user) => {
       bench.caller = { user, revision: undefined, since: undefined };
       return bench.ask(user);
     });
-    expect(answers).toEqual([undefined, undefined, undefined, "ab"]);
+    expect(responses).toEqual([undefined, undefined, undefined, "ab"]);
   });
 
   it("are made to a user whose range ends right behind a job", () => {

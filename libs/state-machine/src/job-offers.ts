@@ -75,7 +75,7 @@ export class JobOffers {
    * @param now The time in milliseconds.
    * @returns `undefined` if the read must be served as an ordinary range. That includes callers who may not claim jobs, because they must not withhold jobs from others.
    */
-  answer(
+  offerJobs(
     read: RangeRead,
     jobRequest: JobRequest,
     {

@@ -128,7 +128,7 @@ describe("a member with little memory", () => {
             const entry = ample.entry(...resolveRevisions(commands, ample.machine.position.revision));
             return [
               ample.apply([entry]),
-              little.applyInSteps(entry, bytes, () => (steps += 1), { answerBytesMax: bytes }),
+              little.applyInSteps(entry, bytes, () => (steps += 1), { responseBytesMax: bytes }),
             ] as const;
           });
           expect(contentsOf(little)).toBe(contentsOf(ample));
@@ -253,7 +253,7 @@ describe("a member with little memory", () => {
     const success = [put(1), put(4400), put(5000), clear, put(2), put(2500), put(5001)];
     const entry = ample.entry({ kind: "txn", request: txnRequest({ success }) });
     let steps = 0;
-    const { outcomes } = little.applyInSteps(entry, 100_000, () => (steps += 1), { answerBytesMax: 0 });
+    const { outcomes } = little.applyInSteps(entry, 100_000, () => (steps += 1), { responseBytesMax: 0 });
     expect(steps).toBeGreaterThanOrEqual(4);
     const expected = ample.apply([entry]).outcomes[0]![0];
     expect(textOf(completedOutcome(little, outcomes[0]![0]!)) === textOf(expected)).toBe(true);
@@ -270,7 +270,7 @@ describe("a member with little memory", () => {
       kind: "txn",
       request: txnRequest({ success: [put("z"), all, clear, all, put(keyAt(2)), all] }),
     });
-    const outcome = little.applyInSteps(entry, 0, () => undefined, { answerBytesMax: 0 }).outcomes[0]![0]!;
+    const outcome = little.applyInSteps(entry, 0, () => undefined, { responseBytesMax: 0 }).outcomes[0]![0]!;
     expect(textOf(outcome).match(/unread/g)).toHaveLength(4);
     expect(textOf(completedOutcome(little, outcome))).toBe(textOf(ample.apply([entry]).outcomes[0]![0]));
   });
@@ -284,7 +284,7 @@ describe("a member with little memory", () => {
     } as const;
     const commands = Array<Command>(250).fill({ kind: "txn", request: txnRequest({ success: [first] }) });
     expect(
-      textOf(state.apply([state.entry(...commands)], { answerBytesMax: 2 << 20 }).outcomes),
+      textOf(state.apply([state.entry(...commands)], { responseBytesMax: 2 << 20 }).outcomes),
     ).not.toContain("unread");
   });
 

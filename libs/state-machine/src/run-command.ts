@@ -9,8 +9,8 @@ import {
   Operations,
   runTxn,
   withoutPrevKv,
-  type AnswerLimits,
-  type AnswerRoom,
+  type ResponseSizeLimits,
+  type ResponseBudget,
   type DeleteRangeRequest,
   type PutRequest,
   type Revision,
@@ -18,7 +18,7 @@ import {
   type WriteSession,
 } from "@quorate/mvcc";
 import type { Alarms } from "./alarms";
-import { ANSWER_LIMITS } from "./answer-limits";
+import { RESPONSE_LIMITS } from "./answer-limits";
 import type { Auth } from "./auth-row";
 import { isClientWrite } from "./client-write";
 import { refusalOfCommand, type CallerAccess } from "./command-access";
@@ -40,7 +40,7 @@ export interface CommandStore extends LeaseStore {
   readonly storedBytes: () => number;
   entry: CommittedEntry;
   /** The response budget. It is set if a client waits for the response. Whether a command fails must not depend on it. */
-  room: AnswerRoom | undefined;
+  room: ResponseBudget | undefined;
   costs: Map<CommandOutcome, CommandCost> | undefined;
 }
 
@@ -63,7 +63,7 @@ export function runCommand(store: CommandStore, command: Command): CommandOutcom
   return outcome;
 }
 
-function costSoFar({ cost }: WriteSession, responseBudget: AnswerRoom): number {
+function costSoFar({ cost }: WriteSession, responseBudget: ResponseBudget): number {
   return ROW_COST * cost.rows + cost.bytes + responseBudget.askedBytes;
 }
 
@@ -160,14 +160,14 @@ function runDeleteRange(store: CommandStore, request: DeleteRangeRequest): Comma
 }
 
 /** All members refuse a command whose response exceeds these limits. */
-function responseSizeLimits({ session, membership, storedBytes }: CommandStore): AnswerLimits {
+function responseSizeLimits({ session, membership, storedBytes }: CommandStore): ResponseSizeLimits {
   const { limitsResponses } = rulesAt(membership.membership.clusterVersion);
   return {
     view: session.view,
     revision: session.revision,
     storedBytes: storedBytes(),
-    keyValueBytesMax: ANSWER_LIMITS.keyValueBytesMax,
-    answerBytesMax: limitsResponses ? ANSWER_LIMITS.answerBytesMax : Infinity,
+    keyValueBytesMax: RESPONSE_LIMITS.keyValueBytesMax,
+    responseBytesMax: limitsResponses ? RESPONSE_LIMITS.responseBytesMax : Infinity,
   };
 }
 

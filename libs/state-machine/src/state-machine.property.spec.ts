@@ -209,7 +209,7 @@ describe("StateMachine", () => {
           }));
           const [whole, parts] = [new StateFixture(), new StateFixture({ earlyWritesAfter })];
           if (format > 1) for (const state of [whole, parts]) state.upgrade(format, INLINE_BYTES);
-          const options = { costMax: { rows, bytes: 1000 }, answered: new Set<number>() };
+          const options = { costMax: { rows, bytes: 1000 }, awaitedIndexes: new Set<number>() };
           const hashes: number[] = [];
           while (hashes.length < entries.length)
             hashes.push(...parts.apply(entries.slice(hashes.length), options).effectHashes);

@@ -3,7 +3,7 @@ import { assertNever, invariant } from "@quorate/base";
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
 import {
   VALUE_LAYOUT,
-  AnswerRoom,
+  ResponseBudget,
   CachedView,
   checkHash,
   checkRange,
@@ -242,7 +242,7 @@ export class StateMachine {
    * written.
    */
   apply(entries: readonly CommittedEntry[], batch: StateBatch, options: ApplyOptions = {}): ApplyResult {
-    const { answered: awaitedIndexes, answerBytesMax = Infinity, steps } = options;
+    const { awaitedIndexes, responseBytesMax = Infinity, steps } = options;
     invariant(!this.isUnfinished, "the steps of an unfinished entry are undone before it is applied again");
     const firstNew = entries.findIndex((entry) => entry.index > this.#position.index);
     if (firstNew === -1) return { ...NOTHING_APPLIED, outcomes: entries.map(() => []) };
@@ -250,7 +250,7 @@ export class StateMachine {
     this.#cache.tidy();
     const leases = new LeaseSession(this.#view);
     const undoLog = new UndoLog(this.#view, batch);
-    const responseBudget = new AnswerRoom(answerBytesMax, options.unsentAnswerBytes);
+    const responseBudget = new ResponseBudget(responseBytesMax, options.unsentResponseBytes);
     // The events of the running entry are those that steps have written, and those in the recorder from `eventsFrom` on.
     // An entry with steps is the last one of its batch, so `writtenEvents` is never reset.
     let writtenEvents: Checksum | undefined;
@@ -572,7 +572,7 @@ export class StateMachine {
     const path = choosePath(this.#countedView, txn, revision);
     const error = checkTxn(this.#countedView, txn, path, this.#position, new LeaseSession(this.#view));
     if (error !== undefined) return { ok: false, error };
-    const responseBudget = new AnswerRoom(bytesMax);
+    const responseBudget = new ResponseBudget(bytesMax);
     const response = runTxn(readOnly(this.#countedView, revision), txn, path, responseBudget);
     budget.bytes -= responseBudget.askedBytes;
     return { ok: true, kind: "txn", response };
@@ -582,7 +582,7 @@ export class StateMachine {
     const run = new ReadTxn(txn, {
       view: this.#countedView,
       revisions: () => this.#position,
-      answerBytesMax: bytesMax,
+      responseBytesMax: bytesMax,
     });
     const result = run.step(budget);
     if (result === undefined) return { ok: true, kind: "long-txn", run };
@@ -591,7 +591,7 @@ export class StateMachine {
 }
 
 /** A batch ends when half of a limit of memory is used, so that the next entry usually needs no steps and leaves nothing unread. */
-function isBatchFull(session: WriteSession, responseBudget: AnswerRoom, { costMax, steps }: ApplyOptions): boolean {
+function isBatchFull(session: WriteSession, responseBudget: ResponseBudget, { costMax, steps }: ApplyOptions): boolean {
   const { rows, bytes } = session.cost;
   if (costMax !== undefined && (rows >= costMax.rows || bytes >= costMax.bytes)) return true;
   if (steps !== undefined && (session.hasSteps || session.unwrittenBytes > steps.bytesMax / 2)) return true;

@@ -164,7 +164,7 @@ export type StateError =
   | MembershipError
   | QuotaError
   | VoidedError
-  | AnswerTooLargeError
+  | ResponseTooLargeError
   | LastRevisionError;
 
 /** No member could apply the request. `index` is the index of its entry. */
@@ -178,8 +178,8 @@ export interface LastRevisionError {
   readonly code: "no-revision-left";
 }
 
-/** The response to a delete or transaction would exceed `ANSWER_BYTES_MAX`, so nothing was changed. */
-export interface AnswerTooLargeError {
+/** The response to a delete or transaction would exceed `RESPONSE_BYTES_MAX`, so nothing was changed. */
+export interface ResponseTooLargeError {
   readonly code: "answer-too-large";
 }
 
@@ -197,11 +197,11 @@ export interface ApplyOptions {
   /** The batch ends after the entry with which it reaches one of these. Default: it takes all entries. */
   readonly costMax?: Readonly<BatchCost>;
   /** The indexes of the entries for whose responses a client waits. The outcomes of other entries have no key-values. Default: all entries. */
-  readonly answered?: ReadonlySet<number>;
+  readonly awaitedIndexes?: ReadonlySet<number>;
   /** The bytes of key-values that the batch reads for its responses. Further ones are left unread. Default: no limit. */
-  readonly answerBytesMax?: number | undefined;
+  readonly responseBytesMax?: number | undefined;
   /** The bytes of key-values in unsent responses of earlier batches. A high number reduces this batch's response budget. */
-  readonly unsentAnswerBytes?: number | undefined;
+  readonly unsentResponseBytes?: number | undefined;
   /** Lets the changes of a large entry be written in steps. Members may differ, because steps change no effect. */
   readonly steps?: ApplySteps | undefined;
 }

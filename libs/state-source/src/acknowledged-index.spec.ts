@@ -4,7 +4,7 @@ import { AcknowledgedIndex } from "./acknowledged-index";
 type Fields = Partial<Record<keyof NodeStatus, unknown>>;
 
 /** The members that answer, by id. Unless changed, member 1 leads term 5, and all have applied their 10 entries. */
-function survey(answering: Readonly<Record<number, Fields>>, voters = 3): NodeStatus[] {
+function survey(responding: Readonly<Record<number, Fields>>, voters = 3): NodeStatus[] {
   const members = [1, 2, 3, 4].map((id) => ({ id: BigInt(id), role: id <= voters ? "voter" : "learner" }));
   const usual = {
     term: 5,
@@ -15,7 +15,7 @@ function survey(answering: Readonly<Record<number, Fields>>, voters = 3): NodeSt
     repairing: false,
     members,
   };
-  return Object.entries(answering).map(
+  return Object.entries(responding).map(
     ([id, fields]) => ({ ...usual, memberId: BigInt(id), ...fields }) as NodeStatus,
   );
 }

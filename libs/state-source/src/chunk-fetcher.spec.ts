@@ -41,13 +41,13 @@ function fetchOver(link: Link) {
     const { sequence, part } = decodeSnapshotChunkRequest(payload);
     const chunk = encoded[sequence];
     if (link.isLost?.(time.now(), (seen.requests += 1)) === true || chunk === undefined) return;
-    const answer = encodeChunkPart(chunk, part, sequence === chunks - 1);
+    const response = encodeChunkPart(chunk, part, sequence === chunks - 1);
     time.setTimer(readingMs, () => {
-      freeAt = Math.max(freeAt, time.now()) + answer.length / (125 * link.megabits(time.now()));
-      seen.sentBytes += answer.length;
+      freeAt = Math.max(freeAt, time.now()) + response.length / (125 * link.megabits(time.now()));
+      seen.sentBytes += response.length;
       seen.queueMs = Math.max(seen.queueMs, freeAt - time.now());
       time.setTimer(freeAt - time.now() + roundTripMs, () =>
-        settled({ kind: "answer", payload: answer, headers: readingHeaders(readingMs) }),
+        settled({ kind: "answer", payload: response, headers: readingHeaders(readingMs) }),
       );
     });
   };
@@ -55,7 +55,7 @@ function fetchOver(link: Link) {
     {
       subject: "s",
       request: (sequence, part) => encodeSnapshotChunkRequest({ clusterId: 1n, transfer: 1, sequence, part }),
-      answerMs: 2000,
+      retryAfterMs: 2000,
       giveUpMs: GIVE_UP_MS,
     },
     { transport: { request }, clock: time },

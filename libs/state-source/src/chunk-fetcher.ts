@@ -16,11 +16,11 @@ export interface ChunkFetcherOptions {
   /** Encodes the request for a part of a chunk. */
   readonly request: (sequence: number, part: PartRange) => Uint8Array;
   /** A request is repeated after this many milliseconds, or later if the link is slow. */
-  readonly answerMs: number;
+  readonly retryAfterMs: number;
   /** The sender counts as unresponsive after this many milliseconds in which nothing has arrived. */
   readonly giveUpMs: number;
   /** If set, the sender must be there from the start, and must give its first response within this many milliseconds. */
-  readonly firstAnswerMs?: number;
+  readonly firstResponseTimeoutMs?: number;
 }
 
 export interface FetchedChunk extends SnapshotChunk {
@@ -62,7 +62,7 @@ export class ChunkFetcher {
   /** The requested parts that haven't arrived, the oldest first. */
   readonly #inFlightParts = new Set<InFlightPart>();
   #lastSequence = Infinity;
-  #hasAnswered = false;
+  #hasResponded = false;
   #progressAt: Instant = 0;
   #roundTripMs = 0;
 
@@ -122,11 +122,11 @@ export class ChunkFetcher {
   }
 
   get #firstResponseTimeoutMs(): number | undefined {
-    return this.#hasAnswered ? undefined : this.options.firstAnswerMs;
+    return this.#hasResponded ? undefined : this.options.firstResponseTimeoutMs;
   }
 
   #checkLater(part: InFlightPart): void {
-    part.timer = this.dependencies.clock.setTimer(this.options.answerMs, () => this.#check(part));
+    part.timer = this.dependencies.clock.setTimer(this.options.retryAfterMs, () => this.#check(part));
   }
 
   #check(part: InFlightPart): void {
@@ -141,10 +141,10 @@ export class ChunkFetcher {
     this.#request(part);
   }
 
-  #onResponse(part: InFlightPart, answer: RequestResult & { readonly kind: "answer" }, tookMs: number): void {
-    const { payload, headers } = answer;
+  #onResponse(part: InFlightPart, response: RequestResult & { readonly kind: "answer" }, tookMs: number): void {
+    const { payload, headers } = response;
     this.#close(part);
-    this.#hasAnswered = true;
+    this.#hasResponded = true;
     this.#progressAt = this.dependencies.clock.now();
     this.#roundTripMs = tookMs;
     this.#window.arrived(payload.length, Math.max(0, tookMs - readingMsOf(headers)));

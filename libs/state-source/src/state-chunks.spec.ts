@@ -24,7 +24,7 @@ const MEMBER_IDLE_MS = 30_000;
 interface Reading {
   readonly bytesPerSecondMax?: number;
   /** The time that the member needs for each response, in milliseconds. */
-  readonly answerMs?: number;
+  readonly responseTimeoutMs?: number;
   /** The time that the reader needs for each chunk, in milliseconds. */
   readonly storeMs?: number;
   /** The reader closes the transfer after the first chunk. */
@@ -34,7 +34,7 @@ interface Reading {
 /** Reads the whole state of a member. Returns when each chunk was first requested, in milliseconds. */
 async function timesAsked({
   bytesPerSecondMax = Infinity,
-  answerMs = 0,
+  responseTimeoutMs = 0,
   storeMs = 0,
   leaves = false,
 }: Reading): Promise<readonly number[]> {
@@ -59,10 +59,10 @@ async function timesAsked({
     for (let at = 0; at <= sequence; at += 1) chain = chainChunk(chain, rows);
     const total = { rows: CHUNKS, bytes: 0, index: 10, term: 1, revision: 5, effectHash: 0 };
     const summary = sequence === CHUNKS - 1 ? total : undefined;
-    const answer = encodeSnapshotChunk({ transfer, sequence, rows, chain, summary });
-    time.setTimer(answerMs, () => member.publish(reply!, answer));
+    const response = encodeSnapshotChunk({ transfer, sequence, rows, chain, summary });
+    time.setTimer(responseTimeoutMs, () => member.publish(reply!, response));
   });
-  const options = { transfer: 7, since: 0, windowChunks: 4, answerMs: 1000, giveUpMs: 5000 };
+  const options = { transfer: 7, since: 0, windowChunks: 4, retryAfterMs: 1000, giveUpMs: 5000 };
   using chunks = new StateChunks(
     { ...options, member: MEMBER, bytesPerSecondMax },
     { transport: network.connect("agent"), subjects: SUBJECTS, clock: time },
@@ -110,6 +110,6 @@ describe("StateChunks", () => {
   });
 
   it("uses late responses", async () => {
-    expect(await timesAsked({ answerMs: 2500 })).toHaveLength(CHUNKS);
+    expect(await timesAsked({ responseTimeoutMs: 2500 })).toHaveLength(CHUNKS);
   });
 });

@@ -24,7 +24,7 @@ export interface StateChunksOptions {
   /** Maximum number of chunks that are requested at once. */
   readonly windowChunks: number;
   /** See {@link ChunkFetcher}. */
-  readonly answerMs: number;
+  readonly retryAfterMs: number;
   readonly giveUpMs: number;
 }
 
@@ -65,15 +65,15 @@ export class StateChunks implements Disposable {
       readonly clock: Clock;
     },
   ) {
-    const { transfer, since, sinceIndex, answerMs, giveUpMs } = options;
+    const { transfer, since, sinceIndex, retryAfterMs: responseTimeoutMs, giveUpMs } = options;
     this.#fetcher = new ChunkFetcher(
       {
         subject: this.#subject,
         request: (sequence, part) =>
           encodeBackupRequest({ kind: "read", transfer, sequence, since, sinceIndex, part }),
-        answerMs,
+        retryAfterMs: responseTimeoutMs,
         giveUpMs,
-        firstAnswerMs: OPEN_TIMEOUT_FACTOR * answerMs,
+        firstResponseTimeoutMs: OPEN_TIMEOUT_FACTOR * responseTimeoutMs,
       },
       dependencies,
     );
@@ -82,9 +82,9 @@ export class StateChunks implements Disposable {
   /** Asks the member to open a view of its present state. "busy": it has too many views already; "silent": it doesn't answer. */
   async open(): Promise<"open" | "busy" | "silent"> {
     this.#first = this.#fetchChunk(0);
-    const answer = await this.#first;
-    if (answer === "silent") return answer;
-    return typeof answer === "string" ? "busy" : "open";
+    const response = await this.#first;
+    if (response === "silent") return response;
+    return typeof response === "string" ? "busy" : "open";
   }
 
   /** The totals and the position of the state; `undefined` until the last chunk was read. */
@@ -133,13 +133,13 @@ export class StateChunks implements Disposable {
   /** Keeps the member's view open while no chunk is requested. */
   #startKeepalive(): Timer {
     const { transport, clock } = this.dependencies;
-    const { transfer, since, answerMs } = this.options;
+    const { transfer, since, retryAfterMs: responseTimeoutMs } = this.options;
     const request = encodeBackupRequest({ kind: "read", transfer, sequence: NO_SEQUENCE, since });
     let sentCount = 0;
     const sendKeepalive = (): void => {
       if (this.#closed || sentCount === KEEPALIVES_MAX) return;
       sentCount += 1;
-      transport.request(this.#subject, request, { timeoutMs: answerMs }, () => undefined);
+      transport.request(this.#subject, request, { timeoutMs: responseTimeoutMs }, () => undefined);
       timer = clock.setTimer(KEEPALIVE_MS, sendKeepalive);
     };
     let timer = clock.setTimer(KEEPALIVE_MS, sendKeepalive);

@@ -12,7 +12,7 @@ import {
   type NodeStatus,
   type StatusWithBackups,
   type Subjects,
-  decodeHashAnswer,
+  decodeHashResponse,
 } from "@quorate/wire";
 import { StateChunks, type StateChunksOptions } from "./state-chunks";
 
@@ -35,7 +35,7 @@ export interface HeldState extends Disposable {
 const DISCOVERY_WAIT_MS = 300;
 const DISCOVERY_ATTEMPTS_MAX = 10;
 const STATUS_TIMEOUT_MS = 1000;
-const TRANSFER_OPTIONS = { windowChunks: 4, answerMs: 2000, giveUpMs: 15_000 };
+const TRANSFER_OPTIONS = { windowChunks: 4, retryAfterMs: 2000, giveUpMs: 15_000 };
 
 /** Finds the members of a cluster and reads the state of the most suitable one. */
 export class StateSource {
@@ -57,7 +57,7 @@ export class StateSource {
    * @throws {TwoClustersError}
    */
   async survey(): Promise<readonly (StatusWithBackups & Pick<LeaderNotice, "lineage">)[]> {
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       [...(await this.#discoverMembers())].map(async ([id, lineage]) => {
         const status = await this.status(id);
         return status !== undefined && lineage?.clusterId === status.clusterId
@@ -66,7 +66,7 @@ export class StateSource {
       }),
     );
     const { clusterId } = this.options;
-    const statuses = answers.filter((status) => status !== undefined);
+    const statuses = responses.filter((status) => status !== undefined);
     const own = statuses.filter((status) => clusterId === undefined || status.clusterId === clusterId);
     const clusters = new Set(own.map((status) => status.clusterId));
     if (clusters.size > 1)
@@ -101,11 +101,11 @@ export class StateSource {
       const transfer = this.dependencies.drawTransfer();
       const options = { ...TRANSFER_OPTIONS, bytesPerSecondMax, member: member.memberId, transfer, ...filter };
       const chunks = new StateChunks(options, this.dependencies);
-      const answer = await chunks.open();
-      if (answer === "open") return { member, chunks, [Symbol.dispose]: () => chunks[Symbol.dispose]() };
+      const response = await chunks.open();
+      if (response === "open") return { member, chunks, [Symbol.dispose]: () => chunks[Symbol.dispose]() };
       chunks[Symbol.dispose]();
-      isBusy ||= answer === "busy";
-      reasons.push(`${hexId(member.memberId)} is ${answer}`);
+      isBusy ||= response === "busy";
+      reasons.push(`${hexId(member.memberId)} is ${response}`);
     }
     const unhealthy = members
       .filter((member) => !isHealthy(member))
@@ -119,13 +119,13 @@ export class StateSource {
     member: MemberId,
     revision: number,
     timeoutMs: number,
-  ): Promise<ReturnType<typeof decodeHashAnswer>> {
+  ): Promise<ReturnType<typeof decodeHashResponse>> {
     const { transport, subjects } = this.dependencies;
     const bytes = etcdserverpb.HashKVRequest.encode({ revision }).finish();
     const request = encodeMaintenanceRequest({ kind: "hash-kv", bytes }, timeoutMs);
     return new Promise((resolve) => {
       transport.request(subjects.node(member, "maintenance"), request, { timeoutMs }, (result) => {
-        resolve(result.kind === "answer" ? tryDecode(decodeHashAnswer, result.payload) : undefined);
+        resolve(result.kind === "answer" ? tryDecode(decodeHashResponse, result.payload) : undefined);
       });
     });
   }

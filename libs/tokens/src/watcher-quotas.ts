@@ -165,7 +165,7 @@ export class WatcherQuotas {
     return totals;
   }
 
-  #receive({ sender, hasLimits, isNew, asks, answersTo, answers, users }: Counts): void {
+  #receive({ sender, hasLimits, isNew, asks, answersTo: responsesTo, answers: responses, users }: Counts): void {
     const id = sender ?? "";
     const reportedCounts = (users ?? []).map(({ user, held, claimed, limit }) => ({
       user: user ?? "",
@@ -178,7 +178,7 @@ export class WatcherQuotas {
     if (asks) this.#publish({ answersTo: id, answers: asks }, [...counts.keys()]);
     else if ((isNew || this.#timer === undefined) && this.isOn) this.#publish({});
     const round = this.#round;
-    if (round === undefined || answersTo !== this.id || answers !== round.number) return;
+    if (round === undefined || responsesTo !== this.id || responses !== round.number) return;
     for (const { user, limit } of reportedCounts) if (limit > 0) round.toldLimits.set(user, limit);
     if (round.awaited.delete(id) && round.awaited.size === 0) this.#decide();
   }

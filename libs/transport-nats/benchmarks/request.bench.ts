@@ -38,16 +38,16 @@ async function respond(url: string): Promise<void> {
 function run(transport: Transport, durationMs: number): Promise<number> {
   const payload = new Uint8Array(PAYLOAD_BYTES).fill(1);
   const started = clock.now();
-  let answers = 0;
+  let responses = 0;
   let flying = IN_FLIGHT;
   return new Promise((resolve, reject) => {
     const next = (): void => {
       transport.request("bench", payload, { timeoutMs: 5000 }, (result) => {
         if (result.kind !== "answer") return reject(new TypeError(`not an answer: ${result.kind}`));
-        answers += 1;
+        responses += 1;
         if (clock.now() - started < durationMs) return next();
         flying -= 1;
-        if (flying === 0) resolve(answers / ((clock.now() - started) / 1000));
+        if (flying === 0) resolve(responses / ((clock.now() - started) / 1000));
       });
     };
     for (let at = 0; at < IN_FLIGHT; at += 1) next();

@@ -69,10 +69,10 @@ export async function independentBrokers(
   timeoutMs: number,
   settings?: BrokerTlsSettings,
 ): Promise<number | undefined> {
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     urls.map((url) => askBroker(url, timeoutMs, settings).catch(() => undefined)),
   );
-  const infos = answers.filter((answer) => answer !== undefined);
+  const infos = responses.filter((response) => response !== undefined);
   if (infos.length === 0) return undefined;
   if (infos.some(({ cluster }) => cluster !== undefined)) return Math.max(2, infos.length);
   return new Set(infos.map(({ id }) => id)).size;

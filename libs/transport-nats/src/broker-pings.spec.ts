@@ -2,12 +2,12 @@ import { VirtualTime } from "@quorate/base";
 import { BrokerPings } from "./broker-pings";
 
 function start(time: VirtualTime, shared = new BrokerPings({}, time)) {
-  const broker = { answers: true, isConnected: true, pingedAt: [] as number[], stale: 0, bytes: 0 };
+  const broker = { responses: true, isConnected: true, pingedAt: [] as number[], stale: 0, bytes: 0 };
   const connection = {
     isConnected: () => broker.isConnected,
     ping: () => {
       broker.pingedAt.push(time.now());
-      return broker.answers ? Promise.resolve() : new Promise<void>(() => undefined);
+      return broker.responses ? Promise.resolve() : new Promise<void>(() => undefined);
     },
     receivedBytes: () => broker.bytes,
     stale: () => {
@@ -20,7 +20,7 @@ function start(time: VirtualTime, shared = new BrokerPings({}, time)) {
 }
 
 /** Lets the responses arrive. */
-const answersArrive = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const responsesArrive = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe("BrokerPings", () => {
   it("pings over all connections at the same time, whenever they were opened", async () => {
@@ -29,7 +29,7 @@ describe("BrokerPings", () => {
     time.advance(200);
     const other = start(time);
     time.advance(800);
-    await answersArrive();
+    await responsesArrive();
     one.pings.stop();
     time.advance(500);
     other.pings.stop();
@@ -44,25 +44,25 @@ describe("BrokerPings", () => {
     const all = Array.from({ length: 6 }, () => start(time, shared).broker);
     for (let beat = 0; beat < 6; beat += 1) {
       time.advance(500);
-      expect(shared.areAnswered).toBe(true);
-      await answersArrive();
+      expect(shared.haveResponses).toBe(true);
+      await responsesArrive();
     }
     for (const { pingedAt } of all) expect(pingedAt).toEqual([pingedAt[0], pingedAt[0]! + 1500]);
-    for (const broker of all) broker.answers = false;
+    for (const broker of all) broker.responses = false;
     time.advance(1000);
-    expect([shared.areAnswered, ...all.map(({ stale }) => stale)]).toEqual([false, 0, 0, 0, 0, 0, 0]);
+    expect([shared.haveResponses, ...all.map(({ stale }) => stale)]).toEqual([false, 0, 0, 0, 0, 0, 0]);
     time.advance(1000);
-    expect([shared.areAnswered, ...all.map(({ stale }) => stale)]).toEqual([false, 1, 1, 1, 1, 1, 1]);
+    expect([shared.haveResponses, ...all.map(({ stale }) => stale)]).toEqual([false, 1, 1, 1, 1, 1, 1]);
   });
 
   it("gives up one silent connection among others that work", async () => {
     const time = new VirtualTime();
     const shared = new BrokerPings({}, time);
     const all = Array.from({ length: 6 }, () => start(time, shared).broker);
-    all[0]!.answers = false;
+    all[0]!.responses = false;
     for (let beat = 0; beat < 5; beat += 1) {
       time.advance(500);
-      await answersArrive();
+      await responsesArrive();
     }
     expect(all.map(({ stale }) => stale)).toEqual([1, 0, 0, 0, 0, 0]);
   });
@@ -70,7 +70,7 @@ describe("BrokerPings", () => {
   it("keeps a connection for as long as a large message arrives on it", () => {
     const time = new VirtualTime();
     const { broker } = start(time);
-    broker.answers = false;
+    broker.responses = false;
     for (let beat = 0; beat < 20; beat += 1) {
       broker.bytes += 1000;
       time.advance(500);
@@ -85,10 +85,10 @@ describe("BrokerPings", () => {
     const { broker, pings } = start(time);
     for (let beat = 0; beat < 10; beat += 1) {
       time.advance(500);
-      await answersArrive();
+      await responsesArrive();
     }
     expect(broker.stale).toBe(0);
-    broker.answers = false;
+    broker.responses = false;
     time.advance(1000);
     expect(broker.stale).toBe(0);
     time.advance(500);

@@ -39,7 +39,7 @@ export class BrokerPings {
   ) {}
 
   /** True if there is a connection, and the broker has answered all pings before the latest. */
-  get areAnswered(): boolean {
+  get haveResponses(): boolean {
     const connected = this.#connected();
     return connected.length > 0 && connected.every(({ unanswered }) => unanswered <= 1);
   }
@@ -68,8 +68,8 @@ export class BrokerPings {
       state.receivedBytes = bytes;
     }
     const connected = this.#connected();
-    const isAnswerMissing = connected.some(({ unanswered }) => unanswered > 0);
-    const count = isAnswerMissing ? connected.length : Math.ceil(connected.length / INTERVALS_PER_CYCLE);
+    const isResponseMissing = connected.some(({ unanswered }) => unanswered > 0);
+    const count = isResponseMissing ? connected.length : Math.ceil(connected.length / INTERVALS_PER_CYCLE);
     for (let pinged = 0; pinged < count; pinged += 1) {
       this.#roundRobinIndex = (this.#roundRobinIndex + 1) % connected.length;
       this.#pingOrGiveUp(connected[this.#roundRobinIndex]!);

@@ -15,7 +15,7 @@ import {
   type NatsTransportOptions,
 } from "./options";
 import { readRefusal } from "./refused-connections";
-import { NoAnswerError, tlsErrorOf, withTlsHint, type BrokerTlsError } from "./tls-advice";
+import { NoResponseError, tlsErrorOf, withTlsHint, type BrokerTlsError } from "./tls-advice";
 
 export interface NatsTransportDependencies {
   readonly clock: Clock;
@@ -99,7 +99,7 @@ export async function dial(
   const firstDeadline = clock.now() + withinMs;
   // The time starts again when the brokers turn out to have `handshake_first`.
   let deadline = firstDeadline;
-  let cause: unknown = new NoAnswerError("no answer");
+  let cause: unknown = new NoResponseError("no answer");
   let tlsError: BrokerTlsError | undefined;
   let wasRefused = false;
   for (;;) {
@@ -115,7 +115,7 @@ export async function dial(
     const orderCheck = logins.hasWrongOrder().then((isWrong) => {
       if (!isWrong) return connecting;
       deadline = Math.min(clock.now(), firstDeadline) + withinMs;
-      throw new NoAnswerError();
+      throw new NoResponseError();
     });
     try {
       const connection = await withTimeLimit(leftMs, Promise.race([connecting, orderCheck]), clock);
@@ -151,7 +151,7 @@ async function findRefusal(servers: readonly string[]): Promise<BrokerClosedErro
 async function withTimeLimit<T>(limitMs: number, result: Promise<T>, clock: Clock): Promise<T> {
   let timer: Timer | undefined;
   const timeout = new Promise<never>((_resolve, reject) => {
-    timer = clock.setTimer(limitMs, () => reject(new NoAnswerError()));
+    timer = clock.setTimer(limitMs, () => reject(new NoResponseError()));
   });
   try {
     return await Promise.race([result, timeout]);

@@ -1,7 +1,7 @@
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls, type SecureContext } from "node:tls";
 import { startTimer } from "@quorate/base";
-import { NoAnswerError } from "./tls-advice";
+import { NoResponseError } from "./tls-advice";
 
 /** The size limit of the INFO line. Even with hundreds of brokers it is below 32 KiB. */
 const LINE_BYTES_MAX = 64 * 1024;
@@ -35,7 +35,7 @@ export async function readGreeting(
           rejectUnauthorized: false,
           ...(isIP(host) === 0 && { servername: host }),
         });
-  const giveUp = (): void => void socket.destroy(new NoAnswerError("no answer"));
+  const giveUp = (): void => void socket.destroy(new NoResponseError("no answer"));
   const timer = startTimer(timeoutMs, giveUp);
   signal.addEventListener("abort", giveUp);
   try {

@@ -35,8 +35,8 @@ export function explainFailedReconnects(
     // The library reports the end of an attempt only after the INFO and any handshake. A failed handshake shows at the next attempt.
     const isNextAttempt = type === DebugEvents.Reconnecting;
     // If the handshake comes first and fails, the library shows no socket, and so no bytes.
-    const mayBeAnswered = internals.receivedBytes > 0 || tls?.isHandshakeFirst === true;
-    if (type === Events.Disconnect || (isNextAttempt && mayBeAnswered)) void queryRefusal(attemptedServer);
+    const mayGetResponse = internals.receivedBytes > 0 || tls?.isHandshakeFirst === true;
+    if (type === Events.Disconnect || (isNextAttempt && mayGetResponse)) void queryRefusal(attemptedServer);
     if (isNextAttempt) attemptedServer = data as string;
     if (type === Events.Error || type === Events.Reconnect) attemptedServer = undefined;
     if (type === Events.Reconnect) queriedAt.clear();

@@ -18,7 +18,7 @@ export function tlsErrorOf(cause: unknown): BrokerTlsError | undefined {
 }
 
 /** The broker has not responded in time. */
-export class NoAnswerError extends Error {
+export class NoResponseError extends Error {
   constructor(message = "no answer in time") {
     super(message);
   }
@@ -29,7 +29,7 @@ export function withTlsHint(cause: unknown, hasTls: boolean): unknown {
   const advice = hasTls
     ? CLIENT_CERTIFICATE_ADVICE
     : "the broker hangs, or has handshake_first and needs a tls:// address";
-  if (cause instanceof NoAnswerError || (cause instanceof NatsError && cause.code === ErrorCode.Timeout))
+  if (cause instanceof NoResponseError || (cause instanceof NatsError && cause.code === ErrorCode.Timeout))
     return new Error(`no answer in time; perhaps ${advice}; or the account is at its limit of connections`, {
       cause,
     });

@@ -8,14 +8,14 @@ describe("takesParts", () => {
   it("knows the requests of this library, also without the header", () => {
     const time = new VirtualTime();
     const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
-    const answers: boolean[] = [];
-    network.connect("service").subscribe("kv.range", (request) => void answers.push(takesParts(request)));
+    const responses: boolean[] = [];
+    network.connect("service").subscribe("kv.range", (request) => void responses.push(takesParts(request)));
     const client = network.connect("client");
     for (let sent = 0; sent < 100; sent += 1) {
       client.request("kv.range", new Uint8Array(1), { timeoutMs: 1000 }, () => undefined);
     }
     time.advance(10);
-    expect(answers).toEqual(Array(100).fill(true));
+    expect(responses).toEqual(Array(100).fill(true));
     expect(takesParts({ reply: `quorate.dev.inbox.app.${ID}.r.2gosa7pa2gv`, headers: undefined })).toBe(true);
   });
 

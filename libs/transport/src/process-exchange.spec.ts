@@ -39,7 +39,7 @@ describe("ProcessExchange", () => {
 
   type Place = ReturnType<typeof start>;
 
-  function answer(transport: Transport, subject: string): string[] {
+  function respond(transport: Transport, subject: string): string[] {
     const heard: string[] = [];
     transport.subscribe(subject, ({ payload, reply, headers }) => {
       heard.push(textOf(payload));
@@ -62,8 +62,8 @@ describe("ProcessExchange", () => {
   it("connects services of the process without the broker", () => {
     const place = start();
     const { network, node, gateway } = place;
-    answer(node, "own.x");
-    answer(node, "shared.x");
+    respond(node, "own.x");
+    respond(node, "shared.x");
     network.faults.setEverywhere({ lossChance: 1 });
     expect(ask(place, gateway, "own.x", utf8("1"))).toBe("answer to 1");
     expect(ask(place, gateway, "shared.x", utf8("2"))).toBe("no-answer");
@@ -106,8 +106,8 @@ describe("ProcessExchange", () => {
   it("does not change communication with other processes", () => {
     const place = start();
     const { node, gateway, elsewhere } = place;
-    answer(node, "own.x");
-    answer(elsewhere, "own.y");
+    respond(node, "own.x");
+    respond(elsewhere, "own.y");
     expect(ask(place, elsewhere, "own.x", utf8("1"))).toBe("answer to 1");
     expect(ask(place, gateway, "own.y", utf8("2"))).toBe("answer to 2");
   });
@@ -154,7 +154,7 @@ describe("ProcessExchange", () => {
   it("delivers nothing to a service that has closed its connection", async () => {
     const place = start();
     const { node, gateway } = place;
-    const heard = answer(node, "own.x");
+    const heard = respond(node, "own.x");
     await node[Symbol.asyncDispose]();
     expect(ask(place, gateway, "own.x", utf8("1"))).toBe("no-responders");
     expect(heard).toEqual([]);
@@ -163,7 +163,7 @@ describe("ProcessExchange", () => {
   it("sends nothing while the broker is disconnected", () => {
     const place = start();
     const { network, node, gateway } = place;
-    const heard = answer(node, "own.x");
+    const heard = respond(node, "own.x");
     network.disconnect("member");
     expect(gateway.publish("own.x", utf8("1"))).toBe(false);
     expect(ask(place, gateway, "own.x", utf8("2"))).toBe("not-sent");
@@ -176,7 +176,7 @@ describe("ProcessExchange", () => {
     const place = start();
     const { node, gateway, elsewhere } = place;
     node.subscribe("own.x", () => {}, { queue: "q" });
-    const heard = answer(elsewhere, "own.x");
+    const heard = respond(elsewhere, "own.x");
     ask(place, gateway, "own.x", utf8("1"));
     expect(heard).toEqual(["1"]);
   });

@@ -69,6 +69,6 @@ export function inboxOf(subject: string): string {
 }
 
 /** True if `subject` is the reply subject of a request. See `TransportCore` for the last tokens. */
-export function isAnswerSubject(subject: string): boolean {
+export function isRequestReplySubject(subject: string): boolean {
   return /\.r\.[^.]+$/.test(subject);
 }

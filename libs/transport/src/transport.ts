@@ -252,7 +252,7 @@ export function lastingPayload(
 }
 
 /** Sends a request. Resolves with a copy of the response's payload, or with `undefined` if no response comes. */
-export function answerTo(
+export function requestOnce(
   transport: Pick<Transport, "request">,
   subject: string,
   payload: Uint8Array,

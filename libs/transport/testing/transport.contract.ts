@@ -173,9 +173,9 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         );
         await receiver.flush();
         const requests = Array.from({ length: 200 }, (_, index) => `${index}`);
-        const answers = await Promise.all(requests.map((text) => sendRequest(sender, subject, utf8(text))));
-        expect(answers.map(({ text }) => text)).toEqual(requests.map((text) => `re ${text}`));
-        expect(answers.every(({ headers }) => headers === undefined)).toBe(true);
+        const responses = await Promise.all(requests.map((text) => sendRequest(sender, subject, utf8(text))));
+        expect(responses.map(({ text }) => text)).toEqual(requests.map((text) => `re ${text}`));
+        expect(responses.every(({ headers }) => headers === undefined)).toBe(true);
       });
 
       it("accepts a response that is sent long after the handler returned", async () => {
@@ -187,11 +187,11 @@ export function transportContract(name: string, start: () => Promise<TransportCo
           inbox.add("")(message);
         });
         await receiver.flush();
-        const answer = sendRequest(sender, subject, utf8("wait"));
+        const response = sendRequest(sender, subject, utf8("wait"));
         await inbox.size(1);
         await receiver.flush();
         receiver.publish(replies[0]!, utf8("now"), { headers: { Kind: "late" } });
-        expect(await answer).toMatchObject({ kind: "answer", text: "now", headers: { Kind: "late" } });
+        expect(await response).toMatchObject({ kind: "answer", text: "now", headers: { Kind: "late" } });
       });
 
       it("calls back once, after it returned, with the first of several responses", async () => {
@@ -238,10 +238,10 @@ export function transportContract(name: string, start: () => Promise<TransportCo
           [first, second].map((transport, index) => transport.serve(service(transport, subject, `${index}`))),
         );
         await Promise.all([first.flush(), second.flush()]);
-        const answers = await Promise.all(
+        const responses = await Promise.all(
           Array.from({ length: 60 }, () => sendRequest(sender, `${subject}.echo`, utf8("hello"))),
         );
-        expect(new Set(answers.map(({ text }) => text))).toEqual(new Set(["0 echo hello", "1 echo hello"]));
+        expect(new Set(responses.map(({ text }) => text))).toEqual(new Set(["0 echo hello", "1 echo hello"]));
         expect((await sendRequest(sender, `${subject}.shout`, utf8("hello"))).text).toMatch(/^[01] shout hello$/);
         await served[0]!.stop();
         await first.flush();
@@ -287,9 +287,9 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         await receiver.flush();
         const payload = largePayload(broker, 6);
         const expected = Buffer.from(payload);
-        const answer = sendRequest(sender, subject, payload, { ...TIMEOUT, headers: { Kind: "large" } });
+        const response = sendRequest(sender, subject, payload, { ...TIMEOUT, headers: { Kind: "large" } });
         payload.fill(0);
-        const { bytes, headers } = await answer;
+        const { bytes, headers } = await response;
         expect(bytes!.equals(expected)).toBe(true);
         expect(headers).toEqual({ Kind: "large" });
       });
@@ -302,10 +302,10 @@ export function transportContract(name: string, start: () => Promise<TransportCo
           await transport.serve(service(transport, subject, `${index}`));
         await Promise.all(served.map((transport) => transport.flush()));
         const payload = largePayload(broker, 3.5);
-        const answers = await Promise.all(
+        const responses = await Promise.all(
           Array.from({ length: 12 }, () => sendRequest(sender, `${subject}.size`, payload)),
         );
-        expect(answers.map(({ text }) => text?.slice(2))).toEqual(Array(12).fill(`size ${payload.length}`));
+        expect(responses.map(({ text }) => text?.slice(2))).toEqual(Array(12).fill(`size ${payload.length}`));
       });
     });
 
@@ -372,11 +372,11 @@ function sendRequest(
 }
 
 function service(transport: Transport, subject: string, instance: string) {
-  const endpoint = (name: string, answer: (message: InboundMessage) => string) => ({
+  const endpoint = (name: string, respond: (message: InboundMessage) => string) => ({
     name,
     subject: `${subject}.${name}`,
     handler: (message: InboundMessage) =>
-      void transport.publish(message.reply!, utf8(`${instance} ${name} ${answer(message)}`)),
+      void transport.publish(message.reply!, utf8(`${instance} ${name} ${respond(message)}`)),
   });
   return {
     name: "contract",

@@ -1,9 +1,9 @@
 export {
   ALL_PARTS,
-  decodeAnswerPart,
-  encodeAnswerPart,
-  type AnswerPart,
-  type AnswerPartRequest,
+  decodeResponsePart,
+  encodeResponsePart,
+  type ResponsePart,
+  type ResponsePartRequest,
 } from "./node/answer-parts";
 export * from "./etcd-api/auth";
 export * from "./subjects/broker-permissions";

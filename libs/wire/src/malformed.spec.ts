@@ -16,7 +16,7 @@ import {
 } from "./feed/feed";
 import {
   decodeLeaseRequest,
-  decodeNodeAnswer,
+  decodeNodeResponse,
   decodeProposeRequest,
   decodeReadRequest,
 } from "./node/node-requests";
@@ -51,7 +51,7 @@ const decoders: Record<string, (bytes: Uint8Array) => unknown> = {
   decodeRangeRequest,
   decodeTxnRequest,
   decodeLeaseRequest,
-  decodeNodeAnswer,
+  decodeNodeResponse,
   decodeProposeRequest,
   decodeReadRequest,
   decodeLeaderNotice,

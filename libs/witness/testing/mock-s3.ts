@@ -19,7 +19,7 @@ export interface MockS3 extends AsyncDisposable {
   readonly address: string;
   readonly keys: ReadonlyMap<string, string>;
   /** The method and the status of each request, such as "PUT 412". */
-  readonly answered: string[];
+  readonly requestLog: string[];
 }
 
 interface MockResponse {
@@ -79,7 +79,7 @@ export async function startMockS3(quirks: S3Quirks = {}): Promise<MockS3> {
   return {
     address: `s3://bucket/prefix?endpoint=http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     keys,
-    answered: requestLog,
+    requestLog,
     [Symbol.asyncDispose]: () =>
       new Promise((resolve) => {
         server.close(() => resolve());

@@ -94,7 +94,7 @@ export class AgentServer {
       this.#refuse(to, code, text + privateDetail);
     };
     const method = subject.slice(subject.lastIndexOf(".") + 1);
-    if (method === "status") return this.#answer(to, this.dependencies.status());
+    if (method === "status") return this.#respond(to, this.dependencies.status());
     if (method !== "now") return refuse(UNIMPLEMENTED, "unknown method", ` backup.${method}`);
     const request = parseRequest(payload);
     if (request === undefined)
@@ -107,11 +107,11 @@ export class AgentServer {
       beginsAnew: request.beginAnew,
       bytesPerSecond: request.bytesPerSecond === 0 ? Infinity : request.bytesPerSecond,
       trace: parseTraceContext(headerOf(message.headers, "traceparent")),
-      notify: (notice) => this.#answer(to, notice),
+      notify: (notice) => this.#respond(to, notice),
     });
   }
 
-  #answer({ reply, whole }: ReplyTarget, body: AgentStatus | BackupNotice): void {
+  #respond({ reply, whole }: ReplyTarget, body: AgentStatus | BackupNotice): void {
     const headers = { "Content-Type": "application/json" };
     this.dependencies.transport.publish(reply, utf8(JSON.stringify(body)), { headers, whole });
   }

@@ -9,7 +9,7 @@ import {
   decodeBackupRequest,
   encodeLeaderNotice,
   encodeNodeStatus,
-  encodeNodeAnswer,
+  encodeNodeResponse,
   encodeSnapshotChunk,
   encodeSnapshotGone,
   encodeSnapshotRows,
@@ -93,15 +93,15 @@ export class ScriptedCluster {
     transport.subscribe(SUBJECTS.node(member, "status"), ({ payload, reply }) => {
       if (reply === undefined || isUnresponsive()) return;
       const status = this.#status(member);
-      transport.publish(reply, this.memory?.answer(payload, status) ?? encodeNodeStatus(status));
+      transport.publish(reply, this.memory?.respond(payload, status) ?? encodeNodeStatus(status));
     });
     transport.subscribe(SUBJECTS.node(member, "maintenance"), ({ reply }) => {
       const { clusterId, revision, compactRevision } = this;
       const hashResult = { revision, hash: HASH, compactRevision, upTo: revision };
       const encoder = new ResponseEncoder({ clusterId, memberId: member });
       const bytes = encoder.hashKv(hashResult as Parameters<ResponseEncoder["hashKv"]>[0], 1);
-      const answer = encodeNodeAnswer({ kind: "results", results: [{ ok: true, bytes }] });
-      this.clock.setTimer(this.hashMs, () => transport.publish(reply!, answer));
+      const response = encodeNodeResponse({ kind: "results", results: [{ ok: true, bytes }] });
+      this.clock.setTimer(this.hashMs, () => transport.publish(reply!, response));
     });
     transport.subscribe(SUBJECTS.node(member, "backup"), ({ payload, reply }) => {
       const request = decodeBackupRequest(Uint8Array.from(payload));
@@ -123,9 +123,9 @@ export class ScriptedCluster {
       const idleMs = this.clock.now() - (this.#readAt.get(transfer) ?? this.clock.now());
       this.#readAt.set(transfer, idleMs > IDLE_MS ? -Infinity : this.clock.now());
       const isBroken = idleMs > IDLE_MS || (sequence > 0 && this.breaking.has(member));
-      const answer = isBroken ? encodeSnapshotGone(transfer, sequence) : this.#chunk(transfer, sequence);
-      if (since > 0 || this.fullDelayMs === 0) transport.publish(reply!, answer);
-      else this.clock.setTimer(this.fullDelayMs, () => transport.publish(reply!, answer));
+      const response = isBroken ? encodeSnapshotGone(transfer, sequence) : this.#chunk(transfer, sequence);
+      if (since > 0 || this.fullDelayMs === 0) transport.publish(reply!, response);
+      else this.clock.setTimer(this.fullDelayMs, () => transport.publish(reply!, response));
     });
   }
 

@@ -5,7 +5,7 @@ import {
   type LoggedStart,
   type MemberMemory,
 } from "@quorate/backup";
-import { decodeNodeQuestion, encodeQuestionAnswer, type NodeStatus } from "@quorate/wire";
+import { decodeNodeQuestion, encodeNodeQueryResponse, type NodeStatus } from "@quorate/wire";
 
 /** What a fake member remembers for backups. */
 export class ScriptedMemory implements MemberMemory {
@@ -25,12 +25,12 @@ export class ScriptedMemory implements MemberMemory {
   }
 
   /** Answers a request on the subject `status`. */
-  answer(payload: Uint8Array, status: NodeStatus): Uint8Array {
+  respond(payload: Uint8Array, status: NodeStatus): Uint8Array {
     const question = decodeNodeQuestion(Uint8Array.from(payload));
-    if (question.kind !== "backups") return encodeQuestionAnswer(status, {});
+    if (question.kind !== "backups") return encodeNodeQueryResponse(status, {});
     const { remember } = parseMemoryQuery(question.query);
     if (remember !== undefined)
       this.targets = [remember, ...this.targets.filter(({ agent }) => agent !== remember.agent)];
-    return encodeQuestionAnswer(status, { backups: JSON.stringify(this) });
+    return encodeNodeQueryResponse(status, { backups: JSON.stringify(this) });
   }
 }

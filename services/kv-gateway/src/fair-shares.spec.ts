@@ -53,26 +53,26 @@ describe("a gateway that is flooded", () => {
     ],
   ])("sends %s in the first batch", (_, send) => {
     const { time, gateway } = start();
-    let answered = 0;
-    let answeredBefore = Infinity;
+    let responded = 0;
+    let respondedBefore = Infinity;
     for (let at = 0; at < 300; at += 1)
-      gateway.kv.txn(update(`/registry/events/${at}`, 100_000), API_SERVER, () => (answered += 1));
-    send(gateway, () => (answeredBefore = answered));
+      gateway.kv.txn(update(`/registry/events/${at}`, 100_000), API_SERVER, () => (responded += 1));
+    send(gateway, () => (respondedBefore = responded));
     time.advance(1000);
-    expect([answered, answeredBefore]).toEqual([300, 10]);
+    expect([responded, respondedBefore]).toEqual([300, 10]);
   });
 
   it("counts all hosts with one name in their certificate as one client", () => {
     const { time, gateway } = start();
-    const answered: string[] = [];
+    const responded: string[] = [];
     for (const name of ["flood", "other"]) {
       for (let at = 0; at < 100; at += 1) {
         const sender = from(name === "flood" ? `10.0.1.${at}:1` : "10.0.0.1:1", name);
-        gateway.kv.put(putBytes("a", 100_000), sender, () => answered.push(name));
+        gateway.kv.put(putBytes("a", 100_000), sender, () => responded.push(name));
       }
     }
     time.advance(1000);
-    expect(answered.slice(0, 100).filter((name) => name === "other")).toHaveLength(50);
+    expect(responded.slice(0, 100).filter((name) => name === "other")).toHaveLength(50);
   });
 
   it("keeps the order of any two writes of a connection that touch the same key", () => {
@@ -82,11 +82,11 @@ describe("a gateway that is flooded", () => {
       Array.from({ length: randomInteger(prng, 1, 6) }, () => randomPick(prng, ["a", "/", "/", "0"])).join(
         "",
       );
-    const answered: number[] = [];
+    const responded: number[] = [];
     const touched = Array.from({ length: 900 }, (_, at): [string, string][] => {
       if (at % 15 === 0) time.advance(10);
       const [key, other] = [anyKey(), anyKey()];
-      const done = () => answered.push(at);
+      const done = () => responded.push(at);
       const kind = randomInteger(prng, 0, 40);
       if (kind === 0 && key !== other) {
         const success = [key, other].map((name) => ({ requestPut: put(name) }));
@@ -107,8 +107,8 @@ describe("a gateway that is flooded", () => {
       return [[key, `${key}\0`]];
     });
     time.advance(5000);
-    const passed = answered.flatMap((at, place) =>
-      answered
+    const passed = responded.flatMap((at, place) =>
+      responded
         .slice(place)
         .filter((later) => later < at)
         .map((earlier) => [at, earlier] as const),
@@ -117,7 +117,7 @@ describe("a gateway that is flooded", () => {
       touched[a]!.some(([start, end]) =>
         touched[b]!.some(([other, otherEnd]) => start < otherEnd && other < end),
       );
-    expect([answered.length, passed.length > 100]).toEqual([900, true]);
+    expect([responded.length, passed.length > 100]).toEqual([900, true]);
     expect(passed.filter(([a, b]) => meet(a, b))).toEqual([]);
   });
 });

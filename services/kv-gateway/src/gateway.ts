@@ -22,7 +22,7 @@ import { LoginAttempts } from "./middleware/limits/login-attempts";
 import { QuotaGuard } from "./middleware/limits/quota-guard";
 import { QuotaView } from "./middleware/limits/quota-view";
 import { RequestRates } from "./middleware/limits/request-rates";
-import { LargeAnswerDelivery } from "./api/large-answer-delivery";
+import { LargeResponseDelivery } from "./api/large-answer-delivery";
 import { ApiCalls } from "./api/api-calls";
 import { Deletions } from "./api/recipes/deletions";
 import { RecipeCalls } from "./api/recipes/recipe-calls";
@@ -36,7 +36,7 @@ import type { Reader } from "./routing/reader";
 import { Routing, type RoutingOptions } from "./routing/routing";
 import { alarmMethod } from "./api/maintenance/alarm-api";
 import { AuthApi } from "./api/auth-api";
-import { AnswerBudget } from "./api/answer-budget";
+import { ResponseBudget } from "./api/answer-budget";
 import { ClusterApi } from "./api/cluster/cluster-api";
 import { ElectionApi } from "./api/recipes/election-api";
 import { InspectionApi } from "./api/inspection/inspection-api";
@@ -62,7 +62,7 @@ export interface GatewayOptions extends Omit<GatewayProcessOptions, keyof Routin
   readonly largeAnswerBytesMax: number;
   readonly watchStreamWindowBytes: number;
   /** A response up to this size is joined even if it exceeds the budget. See `MemoryBudget`. */
-  readonly wholeAnswerBytes: number;
+  readonly wholeResponseBytes: number;
   readonly watchWindowsBytes?: number | undefined;
   /** The fan-out in the same process, if there is one. */
   readonly nearFanout?: bigint | undefined;
@@ -136,8 +136,8 @@ export class Gateway {
   /** Slows streams down while memory is short. */
   readonly streamPacer: StreamPacer;
   readonly clientMemory: ClientMemory;
-  readonly answers: AnswerBudget;
-  readonly delivery: LargeAnswerDelivery;
+  readonly responseBudget: ResponseBudget;
+  readonly delivery: LargeResponseDelivery;
   readonly entriesMax: number;
   readonly metBug: (error: unknown) => void;
   readonly #routing: Routing;
@@ -158,18 +158,18 @@ export class Gateway {
     this.#routing = routing;
     const { proposer, tracker, directory, queries, linearizable, serializable, long, leaseReader } = routing;
     const { memory = NO_PRESSURE } = dependencies;
-    const responseBudget = new AnswerBudget({ bytesMax }, memory);
-    this.answers = responseBudget;
+    const responseBudget = new ResponseBudget({ bytesMax }, memory);
+    this.responseBudget = responseBudget;
     this.activity = new ActivityMeter(options, clock);
     const { limitReached = () => undefined } = dependencies;
     const history = new HistoryGuard(routing, clock, limitReached);
-    this.delivery = new LargeAnswerDelivery(responseBudget, options.wholeAnswerBytes);
+    this.delivery = new LargeResponseDelivery(responseBudget, options.wholeResponseBytes);
     const calls = new ApiCalls(options, {
       clock,
       tracker,
       newest: routing.newest,
       tracer,
-      answers: this.delivery,
+      largeResponses: this.delivery,
       listener: createCallListener(this.activity, history, () => this.quotaGuard),
     });
     const { users } = routing;
@@ -261,7 +261,7 @@ export class Gateway {
     };
     this.kv = new KvApi(
       { txnOpsMax: options.maxTxnOps },
-      { calls, proposer, history, readers, answers: responseBudget, maintenance, clock, rates: guard.rates },
+      { calls, proposer, history, readers, responseBudget, maintenance, clock, rates: guard.rates },
     );
     this.lease = new LeaseApi(electionTimeoutMs, {
       calls,

@@ -157,8 +157,8 @@ async function startAudited(
     {
       ...options,
       queueBytesMax: options.queueBytesMax ?? budget.queueBytes,
-      largeAnswerBytesMax: options.largeAnswerBytesMax ?? budget.largeAnswerBytes,
-      wholeAnswerBytes: budget.wholeAnswerBytes,
+      largeAnswerBytesMax: options.largeAnswerBytesMax ?? budget.largeResponseBytes,
+      wholeResponseBytes: budget.wholeResponseBytes,
       watchStreamWindowBytes: options.watchStreamWindowBytes ?? budget.watchStreamBytes,
       watchWindowsBytes: options.watchStreamWindowBytes === undefined ? budget.watchWindowsBytes : undefined,
       gateway: randomBytes(8).readBigUInt64BE(),
@@ -253,7 +253,7 @@ async function startServers(options: GatewayProcessOptions, dependencies: Server
   partialRequests.allow(options.maxRequestBytes);
   const slowReaders = new SlowReaders({
     memory,
-    answers: gateway.delivery,
+    largeResponses: gateway.delivery,
     clock: systemClock,
     limitReached,
   });

@@ -16,7 +16,7 @@ interface MessageType<Message> {
 
 /** The state of a call: no outcome yet, a decoded response, or the error that a client sees. */
 export interface Asked<Response> extends Abandonable {
-  answer: Response | undefined;
+  response: Response | undefined;
   failure: string | undefined;
 }
 
@@ -55,9 +55,9 @@ export class RecipeBench {
     response: MessageType<Response>,
     context: Partial<CallContext> = {},
   ): Asked<Response> {
-    const testCall: Asked<Response> = { answer: undefined, failure: undefined, abandon: () => call?.abandon() };
+    const testCall: Asked<Response> = { response: undefined, failure: undefined, abandon: () => call?.abandon() };
     const call = method(request.finish(), { ...NO_LIMITS, ...context }, (outcome: CallOutcome) => {
-      if (outcome.kind === "ok") testCall.answer = response.decode(Uint8Array.from(outcome.bytes));
+      if (outcome.kind === "ok") testCall.response = response.decode(Uint8Array.from(outcome.bytes));
       else testCall.failure = failureText(outcome);
     });
     return testCall;
@@ -68,28 +68,28 @@ export class RecipeBench {
    *
    * @throws {Error} There is none within 30 ms.
    */
-  async answered<Response>(testCall: Asked<Response>): Promise<Response> {
+  async awaitResponse<Response>(testCall: Asked<Response>): Promise<Response> {
     await this.pass();
-    if (testCall.answer === undefined) throw new Error(`no answer: ${testCall.failure ?? "it waits"}`);
-    return testCall.answer;
+    if (testCall.response === undefined) throw new Error(`no answer: ${testCall.failure ?? "it waits"}`);
+    return testCall.response;
   }
 
   async grant(id: bigint): Promise<void> {
     const request = etcdserverpb.LeaseGrantRequest.encode({ ID: wireId(id), TTL: 100 });
     const { lease } = this.parts.gateway;
-    await this.answered(this.ask(lease.grant, request, etcdserverpb.LeaseGrantResponse));
+    await this.awaitResponse(this.ask(lease.grant, request, etcdserverpb.LeaseGrantResponse));
   }
 
   async revoke(id: bigint): Promise<void> {
     const request = etcdserverpb.LeaseRevokeRequest.encode({ ID: wireId(id) });
     const { lease } = this.parts.gateway;
-    await this.answered(this.ask(lease.revoke, request, etcdserverpb.LeaseRevokeResponse));
+    await this.awaitResponse(this.ask(lease.revoke, request, etcdserverpb.LeaseRevokeResponse));
   }
 
   async delete(key: string): Promise<void> {
     const request = etcdserverpb.DeleteRangeRequest.encode({ key: utf8(key) });
     const { kv } = this.parts.gateway;
-    await this.answered(this.ask(kv.deleteRange, request, etcdserverpb.DeleteRangeResponse));
+    await this.awaitResponse(this.ask(kv.deleteRange, request, etcdserverpb.DeleteRangeResponse));
   }
 
   /** Returns all keys, with their values if they are not empty. */
@@ -97,7 +97,7 @@ export class RecipeBench {
     const everything = { key: new Uint8Array(1), rangeEnd: new Uint8Array(1) };
     const request = etcdserverpb.RangeRequest.encode(everything);
     const testCall = this.ask(this.parts.gateway.kv.range, request, etcdserverpb.RangeResponse);
-    const { kvs } = await this.answered(testCall);
+    const { kvs } = await this.awaitResponse(testCall);
     return kvs.map(({ key, value }) => {
       const text = textOf(value ?? new Uint8Array(0));
       return textOf(key ?? new Uint8Array(0)) + (text === "" ? "" : `=${text}`);

@@ -9,23 +9,23 @@ import {
   decodeMembershipOrder,
   decodeProposeRequest,
   decodeReadRequest,
-  encodeAnswerPart,
+  encodeResponsePart,
   encodeLeaderNotice,
-  encodeNodeAnswer,
+  encodeNodeResponse,
   PART_BYTES,
-  type AnswerPartRequest,
+  type ResponsePartRequest,
   type LeaseQuery,
   type MaintenanceRequest,
   type MembershipChangeRequest,
-  type NodeAnswer,
+  type NodeResponse,
   type NodeStatus,
   type RawCommand,
   type RawRead,
   type RefusalReason,
   type Subjects,
   decodeRawCommandBatch,
-  type AnswerAs,
-  encodeQuestionAnswer,
+  type RespondAs,
+  encodeNodeQueryResponse,
 } from "@quorate/wire";
 import type { MemberId, Term } from "../src/routing/leader-view";
 
@@ -33,7 +33,7 @@ export interface SeenProposal {
   readonly expectedTerm: number;
   readonly sequence: number;
   readonly gateway: bigint;
-  readonly answerAs: AnswerAs;
+  readonly answerAs: RespondAs;
   readonly leavesUnread?: boolean | undefined;
   readonly commands: readonly RawCommand[];
   readonly traceparent: string | undefined;
@@ -51,11 +51,11 @@ export interface SeenLeaseAsk {
 }
 
 /** Returns the node's response to a request; `undefined`: it does not answer. */
-export type ProposalScript = (proposal: SeenProposal) => NodeAnswer | undefined;
-export type OrderScript = (request: MembershipChangeRequest) => NodeAnswer | undefined;
-export type LeaseScript = (request: SeenLeaseAsk) => NodeAnswer | undefined;
-export type ReadScript = (read: SeenRead) => NodeAnswer | undefined;
-export type MaintenanceScript = (request: MaintenanceRequest) => NodeAnswer | undefined;
+export type ProposalScript = (proposal: SeenProposal) => NodeResponse | undefined;
+export type OrderScript = (request: MembershipChangeRequest) => NodeResponse | undefined;
+export type LeaseScript = (request: SeenLeaseAsk) => NodeResponse | undefined;
+export type ReadScript = (read: SeenRead) => NodeResponse | undefined;
+export type MaintenanceScript = (request: MaintenanceRequest) => NodeResponse | undefined;
 
 export interface ScriptedNodeOptions {
   readonly member: MemberId;
@@ -87,7 +87,7 @@ export class ScriptedNode {
   maintenance: MaintenanceScript = () => acceptAll(1);
   order: OrderScript = () => acceptAll(1);
   /** The parts of large responses after their headers, by the ids of the responses. */
-  readonly largeAnswers = new Map<bigint, Uint8Array>();
+  readonly largeResponses = new Map<bigint, Uint8Array>();
   /** The bytes of the parts that it has sent. */
   sentPartBytes = 0;
   /** The backlog that each proposal has reported. `proposalHeaders` are the headers of the responses. */
@@ -124,7 +124,7 @@ export class ScriptedNode {
       this.proposals.push(proposal);
       const scripted = this.propose(proposal);
       this.backlogs.push(backlogOf(headers));
-      respond(reply, scripted && encodeNodeAnswer(scripted), this.proposalHeaders);
+      respond(reply, scripted && encodeNodeResponse(scripted), this.proposalHeaders);
     });
     transport.subscribe(subjects.node(member, "read"), ({ payload, reply }) => {
       const read = decodeReadRequest(new Uint8Array(payload));
@@ -132,28 +132,28 @@ export class ScriptedNode {
         return reply === undefined ? undefined : respond(reply, this.#encodePart(read.part));
       this.reads.push(read);
       const scripted = this.read(read);
-      respond(reply, scripted && encodeNodeAnswer(scripted));
+      respond(reply, scripted && encodeNodeResponse(scripted));
     });
     transport.subscribe(subjects.node(member, "lease"), ({ payload, reply }) => {
       const request = decodeLeaseRequest(new Uint8Array(payload));
       this.leaseAsks.push(request);
       const scripted = this.lease(request);
-      respond(reply, scripted && encodeNodeAnswer(scripted));
+      respond(reply, scripted && encodeNodeResponse(scripted));
     });
     transport.subscribe(subjects.node(member, "maintenance"), ({ payload, reply }) => {
       const request = decodeMaintenanceRequest(new Uint8Array(payload));
       this.maintenanceRequests.push(request);
       const scripted = this.maintenance(request);
-      respond(reply, scripted && encodeNodeAnswer(scripted));
+      respond(reply, scripted && encodeNodeResponse(scripted));
     });
     transport.subscribe(subjects.node(member, "membership"), ({ payload, reply }) => {
       const request = decodeMembershipOrder(new Uint8Array(payload));
       this.orders.push(request);
       const scripted = this.order(request);
-      respond(reply, scripted && encodeNodeAnswer(scripted));
+      respond(reply, scripted && encodeNodeResponse(scripted));
     });
     transport.subscribe(subjects.node(member, "status"), ({ reply }) => {
-      if (this.tellsStatus) respond(reply, encodeQuestionAnswer(this.status(), { metrics: this.metrics }));
+      if (this.tellsStatus) respond(reply, encodeNodeQueryResponse(this.status(), { metrics: this.metrics }));
     });
   }
 
@@ -173,11 +173,11 @@ export class ScriptedNode {
     );
   }
 
-  #encodePart({ answer, index, isSizeOnly }: AnswerPartRequest): Uint8Array {
-    const largeResponse = this.largeAnswers.get(answer) ?? new Uint8Array(0);
+  #encodePart({ response, index, isSizeOnly }: ResponsePartRequest): Uint8Array {
+    const largeResponse = this.largeResponses.get(response) ?? new Uint8Array(0);
     const content = largeResponse.subarray(index * PART_BYTES, isSizeOnly === true ? 0 : (index + 1) * PART_BYTES);
     this.sentPartBytes += content.length;
-    return encodeAnswerPart({ totalBytes: largeResponse.length, content });
+    return encodeResponsePart({ totalBytes: largeResponse.length, content });
   }
 
   async disconnect(): Promise<void> {
@@ -229,7 +229,7 @@ export class ScriptedNode {
 }
 
 /** Returns a node response with a distinct result for each command: a PutResponse with the revision `first`, `first` + 1, … */
-export function acceptAll(count: number, first = 2): NodeAnswer {
+export function acceptAll(count: number, first = 2): NodeResponse {
   const results = Array.from({ length: count }, (_, index) => ({
     ok: true as const,
     bytes: responseAt(first + index),
@@ -238,13 +238,13 @@ export function acceptAll(count: number, first = 2): NodeAnswer {
 }
 
 /** Returns the response to a delete that returns `count` values of 1 MiB. The values are a large response with the id 7. */
-export function largeDeletion(node: ScriptedNode, count: number): NodeAnswer {
+export function largeDeletion(node: ScriptedNode, count: number): NodeResponse {
   const { DeleteRangeResponse } = etcdserverpb;
   const prevKvs = Array.from({ length: count }, (_, index) => ({
     key: Buffer.from(`${index}`),
     value: Buffer.alloc(1024 * 1024, index),
   }));
-  node.largeAnswers.set(7n, DeleteRangeResponse.encode({ deleted: count, prevKvs }).finish());
+  node.largeResponses.set(7n, DeleteRangeResponse.encode({ deleted: count, prevKvs }).finish());
   const bytes = DeleteRangeResponse.encode({ header: { revision: 9 } }).finish();
   return { kind: "results", results: [{ ok: true, bytes, large: 7n }] };
 }
@@ -253,6 +253,6 @@ export function responseAt(revision: number): Uint8Array {
   return etcdserverpb.PutResponse.encode({ header: { revision } }).finish();
 }
 
-export function refuse(reason: RefusalReason, term: number, leader: MemberId | undefined): NodeAnswer {
+export function refuse(reason: RefusalReason, term: number, leader: MemberId | undefined): NodeResponse {
   return { kind: "refused", refusal: { reason, term: term as Term, leader } };
 }

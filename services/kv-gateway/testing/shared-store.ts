@@ -15,7 +15,7 @@ import {
   decodeRead,
   failureOf,
   ResponseEncoder,
-  type NodeAnswer,
+  type NodeResponse,
   type RawCommand,
   type RawRead,
   type Result,
@@ -57,7 +57,7 @@ export class SharedStore {
     this.fanout?.flush();
   }
 
-  propose(commands: readonly RawCommand[]): NodeAnswer {
+  propose(commands: readonly RawCommand[]): NodeResponse {
     const before = this.#stateMachine.position;
     this.#index += 1;
     const entry = { index: this.#index, term: TERM, commands: commands.map(decodeCommand) };
@@ -74,7 +74,7 @@ export class SharedStore {
     return { kind: "results", results: outcomes[0]!.map((outcome) => this.#resultOf(outcome)) };
   }
 
-  read(reads: readonly RawRead[]): NodeAnswer {
+  read(reads: readonly RawRead[]): NodeResponse {
     const outcomes = reads.map((read) => this.#stateMachine.read(decodeRead(read)));
     return { kind: "results", results: outcomes.map((outcome) => this.#resultOfRead(outcome)) };
   }

@@ -1,7 +1,7 @@
 import { textOf, utf8 } from "@quorate/base";
 import type { KeyValue, LeaseId, Revision } from "@quorate/mvcc";
 import { etcdserverpb, saturatingNumber } from "@quorate/protocol";
-import { ResponseEncoder, type NodeAnswer, type Result } from "@quorate/wire";
+import { ResponseEncoder, type NodeResponse, type Result } from "@quorate/wire";
 import type { SeenRead } from "./scripted-node";
 
 /** The store's revision at the first request. */
@@ -20,7 +20,7 @@ export class SlicedStore {
     private readonly keysAtOnce: number,
   ) {}
 
-  readonly read = ({ reads, serializable }: SeenRead): NodeAnswer => ({
+  readonly read = ({ reads, serializable }: SeenRead): NodeResponse => ({
     kind: "results",
     results: reads.map((read) => this.#resultOf(read, serializable)),
   });

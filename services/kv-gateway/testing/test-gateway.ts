@@ -28,7 +28,7 @@ const OPTIONS: GatewayOptions = {
   requestTimeoutMs: 7000,
   maxRequestBytes: 1.5 * 1024 * 1024,
   prefixDepth: 0,
-  wholeAnswerBytes: Infinity,
+  wholeResponseBytes: Infinity,
   electionTimeoutMs: 1000,
   readPreference: "spread",
   writeBatchesInFlight: 2,

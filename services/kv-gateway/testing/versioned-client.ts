@@ -13,7 +13,7 @@ export type HttpVersion = "HTTP/1.1" | "HTTP/2";
 export interface RunningRequest {
   readonly body: Writable;
   /** Waits for the headers of the response. */
-  answered(): Promise<{
+  response(): Promise<{
     readonly status: number;
     readonly headers: Readonly<Record<string, unknown>>;
     body: Readable;
@@ -44,7 +44,7 @@ export class VersionedClient implements Disposable {
     stream.on("error", () => undefined);
     return {
       body: stream,
-      answered: async () => {
+      response: async () => {
         const [responseHeaders] = (await once(stream, "response")) as [Record<string, unknown>];
         return { status: Number(responseHeaders[":status"]), headers: responseHeaders, body: stream };
       },
@@ -61,8 +61,8 @@ export class VersionedClient implements Disposable {
   ): Promise<{ status: number; text: string; headers: Readonly<Record<string, unknown>> }> {
     const request = this.start(method, path, headers);
     request.body.end(body);
-    const { status, headers: answerHeaders, body: responseBody } = await request.answered();
-    return { status, text: await text(responseBody), headers: answerHeaders };
+    const { status, headers: responseHeaders, body: responseBody } = await request.response();
+    return { status, text: await text(responseBody), headers: responseHeaders };
   }
 
   [Symbol.dispose](): void {
@@ -75,12 +75,12 @@ export class VersionedClient implements Disposable {
     request.on("error", () => undefined);
     return {
       body: request,
-      answered: async () => {
-        const [answer] = (await once(request, "response")) as [IncomingMessage];
+      response: async () => {
+        const [response] = (await once(request, "response")) as [IncomingMessage];
         return {
-          status: answer.statusCode!,
-          headers: answer.headers,
-          body: answer.on("error", () => undefined),
+          status: response.statusCode!,
+          headers: response.headers,
+          body: response.on("error", () => undefined),
         };
       },
       cancel: () => void request.destroy(),

@@ -9,7 +9,7 @@ import { instanceId, startTracing, type Logger, type Tracer } from "@quorate/tel
 import { ProcessExchange, type DirectConnections, type ShortWay, shortWays } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { startFanout } from "@quorate/watch-fanout";
-import { answererOf, isWatchStream } from "@quorate/wire";
+import { respondingMember, isWatchStream } from "@quorate/wire";
 import { memberDirectWay } from "@quorate/service";
 import { peerUrlsWithoutCertificates, peerWeaknesses } from "@quorate/broker";
 import { givenDirectory, writeMember } from "@quorate/member-folder";
@@ -100,7 +100,7 @@ export class MemberProcess {
     const logger = this.#logger.child({ service: "raft-node" });
     const { memberId } = identity;
     // The responses of this process's fan-out stay in the process. Its watch events must stay too, or the responses would overtake them.
-    const isOwn = (subject: string): boolean => answererOf(subject) === memberId || isWatchStream(subject);
+    const isOwn = (subject: string): boolean => respondingMember(subject) === memberId || isWatchStream(subject);
     // Delivers in a microtask. Waiting for the next event loop turn would add two turns to every put.
     const exchange = new ProcessExchange({ isOwn }, { scheduler: promptScheduler });
     const direct = memberDirectWay(this.options.directConnections, directHosts(this.options), { logger });

@@ -6,7 +6,7 @@ import { CommandError, RelayedError } from "./terminal/command-error";
 import { etcdctlWords } from "./endpoints/etcdctl-words";
 import type { ConnectionFlags } from "./connection/cluster-address";
 import { adviceOn, needsLook } from "./connection/error-advice";
-import { reasonForNoAnswer } from "./connection/no-answer";
+import { diagnoseTimeout } from "./connection/no-answer";
 import { explained, systemReason } from "@quorate/options";
 import { QUORATE_BUILD } from "@quorate/telemetry";
 import { exitCodeOf } from "./terminal/interruption";
@@ -94,7 +94,7 @@ async function describe(error: Error, printsStatusCode: boolean): Promise<string
     const hint = error.outcome === "unknown" ? " (it may have happened all the same)" : "";
     const text = `Error: ${printsStatusCode ? `${error.code}: ` : ""}${printable(error.message)}${hint}`;
     const flags = runningCommand?.opts<ConnectionFlags>() ?? {};
-    const advice = needsLook(error) ? await reasonForNoAnswer(flags).catch(() => undefined) : adviceOn(error);
+    const advice = needsLook(error) ? await diagnoseTimeout(flags).catch(() => undefined) : adviceOn(error);
     return advice === undefined ? text : `${text}\n${printable(advice)}`;
   }
   if (error instanceof ClaimLostError) return `Error: ${printable(error.message)}`;

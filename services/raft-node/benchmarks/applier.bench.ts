@@ -146,7 +146,7 @@ function applierOn(state: AppliedState, directory: string): ApplierActor {
   const options = {
     clusterId: 1n << 62n,
     memberId: (1n << 61n) as MemberId,
-    firstAnswerId: 1n,
+    firstResponseId: 1n,
     mayHaveAppliedUpTo: 0,
     background: BACKGROUND_WORK_DEFAULTS,
     syncEntries: 1000,
@@ -207,7 +207,7 @@ function compactionAt({ compactEvery = Infinity }: Load, n: number): RawCommand[
 function applyOf(at: number, commands: readonly RawCommand[]): ApplierMessage {
   const index = at as LogIndex;
   const entry = { index, term: TERM, type: "command", chain: 0, data: encodeCommandBatch(commands) } as const;
-  return { kind: "apply", raftTerm: TERM, entries: [entry], answered: [{ index, answerAs: undefined }] };
+  return { kind: "apply", raftTerm: TERM, entries: [entry], awaited: [{ index, answerAs: undefined }] };
 }
 
 function readOf(load: Load, calls: readonly number[]): ApplierMessage {

@@ -48,7 +48,7 @@ async function measure(directory: string, updates: number): Promise<void> {
   let written = 0;
   const puts = (): Command[] => Array.from({ length: BATCH }, () => put(written++ % KEYS));
   while (written < updates) apply(puts());
-  const answers = new Map<number, () => void>();
+  const responses = new Map<number, () => void>();
   const background = new BackgroundPace(BACKGROUND_WORK_DEFAULTS, {
     clock: systemClock,
     scheduler: systemScheduler,
@@ -56,7 +56,7 @@ async function measure(directory: string, updates: number): Promise<void> {
   const work = new BackgroundWork(BACKGROUND_WORK_DEFAULTS, {
     state: { store, stateMachine, reload: () => undefined, queues: new QueueCensus() },
     encoder: new ResponseEncoder({ clusterId: 1n, memberId: 1n }),
-    reports: { tell: (report) => void (report.kind === "maintenance-answer" && answers.get(report.id)?.()) },
+    reports: { tell: (report) => void (report.kind === "maintenance-answer" && responses.get(report.id)?.()) },
     clock: systemClock,
     background,
     meters: new ThreadMeters(),
@@ -79,7 +79,7 @@ async function measure(directory: string, updates: number): Promise<void> {
   const { revision } = stateMachine.position;
   apply([{ kind: "compact", request: { revision, physical: true } }]);
   work.compact();
-  const compacted = done(answers, work, { kind: "compacted", revision }, 1);
+  const compacted = done(responses, work, { kind: "compacted", revision }, 1);
   report(`with compaction of ${revision} revisions`, await foreground());
   await compacted;
   const seconds = (performance.now() - started) / 1000;
@@ -88,7 +88,7 @@ async function measure(directory: string, updates: number): Promise<void> {
   );
 
   const hash = performance.now();
-  const hashed = done(answers, work, { kind: "hash-kv", revision: 0 as Revision }, 2);
+  const hashed = done(responses, work, { kind: "hash-kv", revision: 0 as Revision }, 2);
   report(`with a hash of ${KEYS} keys`, await foreground());
   await hashed;
   console.log(`  the hash took ${((performance.now() - hash) / 1000).toFixed(1)} s`);
@@ -96,13 +96,13 @@ async function measure(directory: string, updates: number): Promise<void> {
 }
 
 function done(
-  answers: Map<number, () => void>,
+  responses: Map<number, () => void>,
   work: BackgroundWork,
   query: Parameters<BackgroundWork["ask"]>[0]["query"],
   id: number,
 ): Promise<void> {
   return new Promise((resolve) => {
-    answers.set(id, resolve);
+    responses.set(id, resolve);
     work.ask({ kind: "maintenance", id, raftTerm: 1 as Term, query, timeoutMs: 600_000 });
   });
 }

@@ -26,7 +26,7 @@ export { NodeHost } from "./lifecycle/node-host";
 export type { WatchedHost } from "./lifecycle/rival-cluster-monitor";
 export { recoverInPlace } from "./lifecycle/recover-in-place";
 export { readExpectedVoters, writeExpectedVoters } from "./disaster/expected-voters";
-export { answerOfCopy, answerOfStatus, type StoppedAnswer } from "./lifecycle/survey-answers";
+export { surveyFromCopy, surveyFromStatus, type StoppedMemberSurvey } from "./lifecycle/survey-answers";
 export { readSources, type KnownBackups } from "./disaster/known-sources";
 export { writtenAtIn } from "./lifecycle/measure-data";
 export { askForSurvey, existsSoon, type RunningSurvey } from "./lifecycle/survey-file";

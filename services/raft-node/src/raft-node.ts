@@ -5,7 +5,7 @@ import type { EntryId, LogIndex, MemberId, RaftStatus } from "@quorate/raft";
 import { owesJump, type Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import type { NodeStatus, Note } from "@quorate/wire";
-import { LargeAnswers } from "./answers/large-answers";
+import { LargeResponses } from "./answers/large-answers";
 import { ApplyFailures } from "./integrity/apply-failures";
 import { SiteOrders, type SiteOrdersDependencies } from "./sites/site-orders";
 import type { AutoCompaction } from "./space/auto-compaction";
@@ -137,7 +137,7 @@ const LEASE_SCAN_MS = 500;
 /** After this many slow ticks without a leader, a member that waits for the source of a recovery opens its server. */
 const SOURCE_WAIT_TICKS = 3000 / LEASE_SCAN_MS;
 /** The timeouts of a snapshot fetch. A transfer survives a pause for nearly as long as its sender keeps the view open. */
-const SNAPSHOT_TIMEOUTS = { answerMs: 2000, giveUpMs: 25_000 };
+const SNAPSHOT_TIMEOUTS = { responseTimeoutMs: 2000, giveUpMs: 25_000 };
 
 /**
  * One member: the actors of a raft-node, with the transport, disk and clock that it is given. Requests take these
@@ -171,7 +171,7 @@ export class RaftNode {
   /** Completed scrubs since the start. */
   readonly #scrubs = { state: 0, log: 0 };
   readonly #applyFailureHandler: ApplyFailures;
-  readonly #largeAnswers: LargeAnswers;
+  readonly #largeResponses: LargeResponses;
   readonly #server: NodeServer;
   readonly #feed: FeedServer;
   readonly #maintenance: RelayServer;
@@ -334,7 +334,7 @@ export class RaftNode {
       );
     }
 
-    this.#largeAnswers = new LargeAnswers({ applier, clock });
+    this.#largeResponses = new LargeResponses({ applier, clock });
     this.#server = this.#createServer(this.#space.guarding(raft));
     this.#maintenance = maintenanceServer(memberId, {
       transport,
@@ -587,25 +587,25 @@ export class RaftNode {
           feed: toFeed,
           "history-answer": toFeed,
           // The next feed report holds the events of these proposals. Their traces end when Raft handles the responses.
-          answers: ({ answers }) => {
-            if (tracer.enabled) this.#feed.nextTrace = consensus.loop.traceOf(answers);
+          answers: ({ responses }) => {
+            if (tracer.enabled) this.#feed.nextTrace = consensus.loop.traceOf(responses);
           },
         },
       },
       {
         serve: () => this.#backups.open(),
         stopServing: () => this.#backups.close(),
-        reports: { "backup-chunk": ({ id, chunk }) => this.#backups.answer(id, chunk) },
+        reports: { "backup-chunk": ({ id, chunk }) => this.#backups.respond(id, chunk) },
       },
       {
         serve: () => this.#maintenance.open(),
         stopServing: () => this.#maintenance.close(),
-        reports: { "maintenance-answer": ({ id, bytes }) => this.#maintenance.answer(id, bytes) },
+        reports: { "maintenance-answer": ({ id, bytes }) => this.#maintenance.respond(id, bytes) },
       },
       {
         start: () => this.#snapshots.open(),
         stop: () => this.#snapshots.close(),
-        reports: { "snapshot-chunk": ({ id, chunk }) => this.#snapshots.answer(id, chunk) },
+        reports: { "snapshot-chunk": ({ id, chunk }) => this.#snapshots.respond(id, chunk) },
       },
       {
         stop: () => this.#fetcher.close(),
@@ -616,8 +616,8 @@ export class RaftNode {
         },
       },
       {
-        stop: () => this.#largeAnswers.close(),
-        reports: { "answer-parts": (report) => this.#largeAnswers.report(report) },
+        stop: () => this.#largeResponses.close(),
+        reports: { "answer-parts": (report) => this.#largeResponses.report(report) },
       },
       {
         tick: () => this.#lessor.handle({ kind: "tick" }),
@@ -667,7 +667,7 @@ export class RaftNode {
         start: () => this.#space.start(),
         tick: () => this.#space.tick(),
         reports: {
-          answers: () => this.#space.answering(),
+          answers: () => this.#space.onResponses(),
           applied: (report) => this.#space.applied(report),
           "store-compacted": (report) => this.#space.compacted(report),
           "snapshot-installed": (report) => this.#space.replaced(report),
@@ -729,7 +729,7 @@ export class RaftNode {
       lessor: this.#lessor,
       quota: this.#quota,
       snapshots: this.#fetcher,
-      askWitness: (object, claim) => void this.#witness.answers.ask(object, claim),
+      askWitness: (object, claim) => void this.#witness.client.ask(object, claim),
       leaderLostAfterMs: () => this.#witness.leaderLostAfterMs,
       toldRemoved: (by) => this.#removalHandshake.told(by),
       integrity: {
@@ -808,7 +808,7 @@ export class RaftNode {
         expiredLeases: this.#expiredLeases,
         clusterVersion: () => this.#membership.clusterVersion,
         owesJump: () => owesJump(this.#membership),
-        answerPart: (request, send) => this.#largeAnswers.ask(request, send),
+        responsePart: (request, send) => this.#largeResponses.ask(request, send),
         partsTransport: feedTransport,
       },
     );

@@ -63,7 +63,7 @@ import { markStop, takeSilentMs } from "./startup/stop-mark";
 import { KeptDirectories } from "./lifecycle/kept-writes";
 import { RivalClusterMonitor, type RivalClusterMonitorDependencies } from "./lifecycle/rival-cluster-monitor";
 import { askForStatus } from "./lifecycle/member-reports";
-import { answerSurvey, type RunningSurvey } from "./lifecycle/survey-file";
+import { respondToSurvey, type RunningSurvey } from "./lifecycle/survey-file";
 import { agesOf } from "./timeline/revision-spans";
 import { Timeline } from "./timeline/timeline";
 import { TimelineFile } from "./timeline/timeline-file";
@@ -131,9 +131,9 @@ const FAILOVER_RESTART_DELAY_MS = 300;
 /** A recovery intent counts as recent for this long. An older one can't rely on the former cluster still being without a leader. */
 const RECENT_RECOVERY_MS = 60_000;
 /** The timing of probes between members. With it, health checks know of a broken link between two followers after ten seconds at most. */
-const PROBE_TIMING = { everyMs: 4000, answerMs: 2000 };
+const PROBE_TIMING = { everyMs: 4000, responseTimeoutMs: 2000 };
 /** The limits of the readiness check. A member that lags by no more than this catches up before a rolling restart stops the next one. */
-const READINESS_LIMITS = { lagEntriesMax: 1000, answerMs: 1000 };
+const READINESS_LIMITS = { lagEntriesMax: 1000, responseTimeoutMs: 1000 };
 
 /**
  * Builds a member from its parts, in the order in which a failure costs least: directory, log, state, broker, id lock. The
@@ -210,8 +210,8 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
           node.membership.members.find(
             (member) => isStandby(member) && !peerProber.unreached.includes(hexId(member.id)),
           )?.site,
-        answerSurvey: (): Promise<void> =>
-          answerSurvey(options.dataDir, () => surveyMembers(node, timeline, connections)),
+        respondToSurvey: (): Promise<void> =>
+          respondToSurvey(options.dataDir, () => surveyMembers(node, timeline, connections)),
         release: () => lateBound.node?.release(),
         lacksRestored: () => awaitedMembers().length > 0,
         mayBeReplaced: (): boolean =>
@@ -454,7 +454,7 @@ function runningNode(
     ask: (request, withinMs) =>
       awaitVerdict(request, { transport, subjects, clock: systemClock, logger, clusterIdentity }, withinMs),
     unreached: () => dependencies.roundTrips.unreached,
-    probe: (member, settled) => node.probe(member, PROBE_TIMING.answerMs, settled),
+    probe: (member, settled) => node.probe(member, PROBE_TIMING.responseTimeoutMs, settled),
     otherCluster: () => rivalMonitor.otherCluster,
     mayBeClone: () => rivalMonitor.mayBeClone,
     retire: async (hasOwnWrites) => {

@@ -5,7 +5,7 @@ import { etcdserverpb } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { AppliedPosition, Command, LeaseChange } from "@quorate/state-machine";
 import { NO_TRACER } from "@quorate/telemetry";
-import { decodeCommandBatch, decodeNodeAnswer, type LeaseQuery, type NodeAnswer } from "@quorate/wire";
+import { decodeCommandBatch, decodeNodeResponse, type LeaseQuery, type NodeResponse } from "@quorate/wire";
 import { LeaseKeeper } from "../src/leases/lease-keeper";
 import type { ApplierMessage } from "../src/messages/applier-messages";
 import type { RaftMessage } from "../src/messages/raft-messages";
@@ -65,10 +65,10 @@ export class LessorBench {
     this.lessor.handle({ kind: "leadership", leadership, commit: 10 as LogIndex });
   }
 
-  ask(...queries: LeaseQuery[]): { answer: NodeAnswer | undefined } {
-    const received: { answer: NodeAnswer | undefined } = { answer: undefined };
-    const answer = (response: Uint8Array): void => void (received.answer = decodeNodeAnswer(response));
-    this.lessor.handle({ kind: "query", queries, requester: { answer, span: undefined } });
+  ask(...queries: LeaseQuery[]): { response: NodeResponse | undefined } {
+    const received: { response: NodeResponse | undefined } = { response: undefined };
+    const respond = (response: Uint8Array): void => void (received.response = decodeNodeResponse(response));
+    this.lessor.handle({ kind: "query", queries, requester: { respond, span: undefined } });
     return received;
   }
 
@@ -100,9 +100,9 @@ function leaseRecord(fields: Partial<LeaseRecord>): LeaseRecord {
 }
 
 /** Returns the response to a renewal: the TTL in seconds, or the reason of a refusal. `undefined`: no response yet. */
-export function ttlOf({ answer }: { answer: NodeAnswer | undefined }): number | string | undefined {
-  if (answer === undefined) return undefined;
-  if (answer.kind === "refused") return answer.refusal.reason;
-  const [result] = answer.results;
+export function ttlOf({ response }: { response: NodeResponse | undefined }): number | string | undefined {
+  if (response === undefined) return undefined;
+  if (response.kind === "refused") return response.refusal.reason;
+  const [result] = response.results;
   return result!.ok ? Number(etcdserverpb.LeaseKeepAliveResponse.decode(result!.bytes).TTL) : "failed";
 }

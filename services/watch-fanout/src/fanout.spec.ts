@@ -39,13 +39,13 @@ it.each([
   await fanout.start();
   const transport = network.connect("client");
   const requests = jest.spyOn(transport, "request");
-  const [open, answered] = [utf8("open"), jest.fn()];
+  const [open, responded] = [utf8("open"), jest.fn()];
 
-  new InstanceChoice({}, transport, time).request(group, open, { timeoutMs: 2000 }, answered);
+  new InstanceChoice({}, transport, time).request(group, open, { timeoutMs: 2000 }, responded);
   time.advance(1000);
 
   const sentTo = requests.mock.calls.filter(([, payload]) => payload === open).map(([subject]) => subject);
   expect(sentTo).toEqual([expect.not.stringMatching(`^${group}$`)]);
-  expect(answered).toHaveBeenCalledWith(expect.objectContaining({ kind: "answer" }));
+  expect(responded).toHaveBeenCalledWith(expect.objectContaining({ kind: "answer" }));
   await fanout.stop();
 });

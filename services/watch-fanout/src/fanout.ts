@@ -338,7 +338,7 @@ export class Fanout {
   #createCandidate(): PublisherCandidate {
     const { feedTransport, subjects, clock } = this.dependencies;
     return new PublisherCandidate(
-      { source: this.options.source, renewMs: 1000, answerMs: 1000, holdMs: PUBLISHER_LEASE_MS },
+      { source: this.options.source, renewMs: 1000, responseTimeoutMs: 1000, holdMs: PUBLISHER_LEASE_MS },
       {
         transport: feedTransport,
         subjects,

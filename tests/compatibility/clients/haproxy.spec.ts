@@ -75,8 +75,8 @@ ${gateways.map((address, at) => `  server g${at} ${address} proto h2 check check
 
       await cluster.tell("kill", "gateway2");
       await eventually("the other gateway to get all calls", { withinMs }, async () => {
-        const answers = await Promise.allSettled(keys.slice(0, 20).map((key) => put(key)));
-        return answers.every(({ status }) => status === "fulfilled");
+        const responses = await Promise.allSettled(keys.slice(0, 20).map((key) => put(key)));
+        return responses.every(({ status }) => status === "fulfilled");
       });
     } finally {
       watch?.close();

@@ -42,8 +42,8 @@ if (!isInstalled) console.warn(`Skipped: ${PROGRAM} is not installed.`);
       const pages = new HttpCaller(`127.0.0.1:${api}`);
       const untilRoutes = (...names: readonly string[]): Promise<unknown> =>
         eventually(`Traefik to have ${names.join(", ")}`, { withinMs }, async () => {
-          const answer = await pages.get("/api/http/routers").catch(() => undefined);
-          const routers = (answer?.json ?? []) as readonly { name: string; provider: string }[];
+          const response = await pages.get("/api/http/routers").catch(() => undefined);
+          const routers = (response?.json ?? []) as readonly { name: string; provider: string }[];
           const own = routers.filter(({ provider }) => provider === "etcd").map(({ name }) => name);
           return own.sort().join() === names.map((name) => `${name}@etcd`).join();
         });

@@ -178,9 +178,9 @@ whereEtcdIsInstalled("alarms and the quota of etcd and Quorate", () => {
     expect(refusals[1]).toBe(refusals[0]);
     expect(refusals[0]).toMatch(/8 etcdserver: mvcc: database space exceeded/);
     await eventually("both to be alarmed", { withinMs: 5000 }, async () => {
-      const answers = await send(alarm({}));
-      return answers.every(
-        (answer) => answer.kind === "answer" && JSON.stringify(answer.body).includes("alarm"),
+      const responses = await send(alarm({}));
+      return responses.every(
+        (response) => response.kind === "answer" && JSON.stringify(response.body).includes("alarm"),
       );
     });
 

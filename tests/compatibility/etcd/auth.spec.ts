@@ -213,7 +213,7 @@ whereEtcdIsInstalled("users and roles", () => {
 
     it("don't tell whether a key or a user exists", async () => {
       const [, token] = await tokensOf("one-key");
-      const answers = async (key: string): Promise<unknown> => {
+      const responds = async (key: string): Promise<unknown> => {
         const name = { key: base64(key) };
         const requests: readonly Request[] = [
           ["kv/range", name],
@@ -228,7 +228,7 @@ whereEtcdIsInstalled("users and roles", () => {
         );
         return (await Promise.all(sent)).map(({ text }) => text);
       };
-      expect(await answers("other")).toEqual(await answers("missing"));
+      expect(await responds("other")).toEqual(await responds("missing"));
       const login = (name: string): Promise<unknown> =>
         send(["auth/authenticate", { name, password: "wrong" }]);
       expect(await login("one-key")).toEqual(await login("missing"));

@@ -239,9 +239,9 @@ whereEtcdIsInstalled("certificates", () => {
 /** Lets every name lead to this machine, for Node's sockets and for the `nats` package. */
 function resolveToLoopback(): void {
   const { lookup } = dns;
-  const answering = (addresses: string[]) => (_name: string, done: (error: null, found: string[]) => void) =>
+  const responding = (addresses: string[]) => (_name: string, done: (error: null, found: string[]) => void) =>
     done(null, addresses);
   jest.spyOn(dns, "lookup").mockImplementation((_name, ...rest) => lookup("127.0.0.1", ...rest));
-  jest.spyOn(dns, "resolve4").mockImplementation(answering(["127.0.0.1"]) as typeof dns.resolve4);
-  jest.spyOn(dns, "resolve6").mockImplementation(answering([]) as typeof dns.resolve6);
+  jest.spyOn(dns, "resolve4").mockImplementation(responding(["127.0.0.1"]) as typeof dns.resolve4);
+  jest.spyOn(dns, "resolve6").mockImplementation(responding([]) as typeof dns.resolve6);
 }

@@ -33,7 +33,7 @@ whereEtcdIsInstalled("comparison of two servers", () => {
     const byHand = await compareServers(directed, { reference: first, subject: second }, []);
 
     expect(describeDifferences([...generated.unexplained, ...byHand.unexplained])).toBe("");
-    expect(generated.answered).toBeGreaterThan(150);
+    expect(generated.responded).toBeGreaterThan(150);
     expect(generated.refused).toBeGreaterThan(20);
   }, 60_000);
 

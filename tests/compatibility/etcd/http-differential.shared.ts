@@ -1,5 +1,5 @@
 import { EtcdServer } from "../../harness/etcd-server";
-import { HttpCaller, type HttpAnswer } from "../../harness/http-caller";
+import { HttpCaller, type HttpResponse } from "../../harness/http-caller";
 import type { QuorateCluster } from "../../harness/quorate-cluster";
 import { sharedCluster } from "../../harness/shared-cluster";
 import { whereEtcdIsInstalled } from "./etcd-installed";
@@ -109,7 +109,7 @@ whereEtcdIsInstalled("HTTP/JSON compared with etcd", () => {
     await etcd?.[Symbol.asyncDispose]();
   }, 30_000);
 
-  function send(caller: HttpCaller, [method, path, body]: Request): Promise<HttpAnswer> {
+  function send(caller: HttpCaller, [method, path, body]: Request): Promise<HttpResponse> {
     return method === "POST" ? caller.post(path, body) : caller.request(method, path);
   }
 
@@ -133,11 +133,11 @@ whereEtcdIsInstalled("HTTP/JSON compared with etcd", () => {
 });
 
 /** Removes fields that differ between any two clusters, and `details`, which etcd sends since 3.6. */
-function comparable({ status, text, json, headers }: HttpAnswer): object {
+function comparable({ status, text, json, headers }: HttpResponse): object {
   const allow = headers.get("allow")?.replace(", HEAD", ""); // pages answer HEAD, too, which etcd refuses
   if (typeof json !== "object" || json === null) return { status, allow, text };
-  const { details: _details, result, ...answer } = json as Body & { details?: unknown; result?: Body };
-  const { header, ...rest } = result ?? answer;
+  const { details: _details, result, ...response } = json as Body & { details?: unknown; result?: Body };
+  const { header, ...rest } = result ?? response;
   return {
     status,
     allow,

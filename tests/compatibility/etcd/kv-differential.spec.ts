@@ -44,7 +44,7 @@ whereEtcdIsInstalled("KV compared with etcd", () => {
   it(`is equal for ${requestCount} generated requests (seed ${seed})`, async () => {
     process.stderr.write(`KV compared with etcd: seed ${seed}\n`);
     const { requests, learn } = learningRequests(seededPrng(seed), requestCount);
-    const { unexplained, answered, refused } = await compareServers(
+    const { unexplained, responded, refused } = await compareServers(
       requests,
       servers(),
       knownDifferences,
@@ -52,7 +52,7 @@ whereEtcdIsInstalled("KV compared with etcd", () => {
     );
 
     expect(describeDifferences(unexplained)).toBe("");
-    expect(answered).toBeGreaterThan(requestCount / 2);
+    expect(responded).toBeGreaterThan(requestCount / 2);
     expect(refused).toBeGreaterThan(requestCount / 20);
   }, 120_000);
 

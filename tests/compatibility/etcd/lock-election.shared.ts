@@ -1,7 +1,7 @@
 import { EtcdClient } from "../../harness/etcd-client";
 import { EtcdServer } from "../../harness/etcd-server";
 import { eventually } from "../../harness/eventually";
-import { HttpCaller, type HttpAnswer } from "../../harness/http-caller";
+import { HttpCaller, type HttpResponse } from "../../harness/http-caller";
 import type { QuorateCluster } from "../../harness/quorate-cluster";
 import { sharedCluster } from "../../harness/shared-cluster";
 import { whereEtcdIsInstalled } from "./etcd-installed";
@@ -63,8 +63,8 @@ const scenes: Readonly<Record<string, Scene>> = {
   },
   "a server's lease, no name, and what is wrong": async (scene) => {
     await scene.grant(61);
-    const answer = await scene.call("lock", { name: bytes("l6") });
-    await scene.call("unlock", { key: answer?.key ?? bytes("none") });
+    const response = await scene.call("lock", { name: bytes("l6") });
+    await scene.call("unlock", { key: response?.key ?? bytes("none") });
     await scene.call("lock", { lease: 61 });
     await scene.call("unlock", { key: bytes("/3d") });
     await scene.call("lock", { name: bytes("l6"), lease: 987_654 });
@@ -219,8 +219,8 @@ whereEtcdIsInstalled("locks and elections compared with etcd", () => {
     const clients = addresses.map((address) => new EtcdClient({ address }));
     try {
       await eventually("both to stand at one revision", { withinMs: 10_000 }, async () => {
-        const answers = await Promise.all(clients.map((client) => client.range({ key: bytes("none") })));
-        return new Set(answers.map(({ header }) => String(header?.revision))).size === 1;
+        const responses = await Promise.all(clients.map((client) => client.range({ key: bytes("none") })));
+        return new Set(responses.map(({ header }) => String(header?.revision))).size === 1;
       });
     } finally {
       for (const client of clients) client.close();
@@ -264,7 +264,7 @@ whereEtcdIsInstalled("locks and elections compared with etcd", () => {
  * Removes fields that differ between any two clusters, and fields that only some releases of etcd's gateway add to
  * errors. For a passed deadline etcd returns DEADLINE_EXCEEDED or UNKNOWN by chance.
  */
-function comparable({ status, text }: HttpAnswer): object {
+function comparable({ status, text }: HttpResponse): object {
   const isLate = text.includes("context deadline exceeded");
   const isAdded = (line: string, field: string): boolean => {
     if (["details", "http_status"].includes(field)) return true;

@@ -77,7 +77,7 @@ whereEtcdIsInstalled("the membership calls of etcd and Quorate", () => {
   /** The shape of a response, or the full error. */
   async function outcome(client: EtcdClient, method: Method, request: object): Promise<unknown> {
     try {
-      const unary: UnaryMethod<unknown, Answer> = etcdMethods[method];
+      const unary: UnaryMethod<unknown, MembershipResponse> = etcdMethods[method];
       return shapeOf(await client.call(unary, request));
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
@@ -210,14 +210,14 @@ whereEtcdIsInstalled("the membership calls of etcd and Quorate", () => {
   }, 30_000);
 });
 
-interface Answer {
+interface MembershipResponse {
   readonly header?: etcdserverpb.ResponseHeader.$Properties | null;
   readonly member?: etcdserverpb.Member.$Properties | null;
   readonly members?: Members;
 }
 
 /** Removes fields that differ between any two clusters: ids, names, and the initial members' peer URLs. */
-function shapeOf({ header, member, members = [] }: Answer): unknown {
+function shapeOf({ header, member, members = [] }: MembershipResponse): unknown {
   const shape = ({ name, peerURLs, clientURLs, isLearner }: Members[number]): unknown => ({
     isStarted: name !== "",
     peerUrls: name === "" ? peerURLs : (peerURLs ?? []).length > 0,

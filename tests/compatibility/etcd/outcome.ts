@@ -20,7 +20,7 @@ export function subjectOver(client: EtcdClient): Subject {
   return async ({ method, request }) => {
     try {
       const unaryMethod: UnaryMethod<unknown, WithHeader> = etcdMethods[method];
-      return answerOf(await client.call(unaryMethod, request));
+      return responseOf(await client.call(unaryMethod, request));
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
       return { kind: "error", code: error.code, text: error.text };
@@ -29,7 +29,7 @@ export function subjectOver(client: EtcdClient): Subject {
 }
 
 /** Converts a response to an outcome, without the header fields that differ between any two clusters. */
-export function answerOf(response: WithHeader): Outcome {
+export function responseOf(response: WithHeader): Outcome {
   const header = response.header && { ...response.header, clusterId: 0, memberId: 0, raftTerm: 0 };
   const revision = Number(response.header?.revision ?? 0);
   return { kind: "answer", body: plainFields({ ...response, header }), revision };

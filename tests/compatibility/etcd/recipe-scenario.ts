@@ -40,9 +40,9 @@ export class RecipeScene {
     const note: Record<string, unknown> = {};
     this.log.push(note);
     try {
-      const answer = await this.#client.call(method, request, deadlineMs);
-      note[name] = plain(answer);
-      return answer;
+      const response = await this.#client.call(method, request, deadlineMs);
+      note[name] = plain(response);
+      return response;
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
       // Either the client or the server may notice first that the deadline has passed.

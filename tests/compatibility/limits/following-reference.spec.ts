@@ -12,19 +12,19 @@ class SmallStore {
 
   readonly ask: Subject = async ({ method, request }) => {
     await new Promise((resolve) => setImmediate(resolve)); // other calls run meanwhile
-    if (method === "range") return this.#answer({ kvs: [this.#changeAt(Number(request.revision))] });
+    if (method === "range") return this.#respond({ kvs: [this.#changeAt(Number(request.revision))] });
     if (method !== "put") throw new Error(`This store has no ${method}`);
     const key = Buffer.from(request.key!).toString();
     if (key === "") return { kind: "error", code: 3, text: "etcdserver: key is not provided" };
     this.keys.push(key);
-    return this.#answer({});
+    return this.#respond({});
   };
 
   #changeAt(revision: number): { readonly key: string } {
     return { key: plain(Buffer.from(this.keys[revision - 2]!)) as string };
   }
 
-  #answer(body: Extract<Outcome, { readonly kind: "answer" }>["body"]): Outcome {
+  #respond(body: Extract<Outcome, { readonly kind: "answer" }>["body"]): Outcome {
     return { kind: "answer", body, revision: this.keys.length + 1 };
   }
 }
@@ -40,8 +40,8 @@ function build(settled: () => void = () => undefined) {
   });
   /** Puts `key`; its client gets `outcome` in place of the response. */
   const write = async (key: string, outcome?: Outcome): Promise<void> => {
-    const answer = await quorate.ask(putOf(key));
-    reference.note(putOf(key), outcome ?? answer);
+    const response = await quorate.ask(putOf(key));
+    reference.note(putOf(key), outcome ?? response);
   };
   return { quorate, etcd, reference, write };
 }

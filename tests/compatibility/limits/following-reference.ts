@@ -121,18 +121,18 @@ export class FollowingReference {
   async #changedAt(revision: number): Promise<readonly ChangedKey[]> {
     const everything = { key: Buffer.from("\0"), rangeEnd: Buffer.from("\0") };
     const atRevision = { revision, minModRevision: revision, maxModRevision: revision };
-    const answer = await this.dependencies.quorate({
+    const response = await this.dependencies.quorate({
       method: "range",
       request: { ...everything, ...atRevision },
     });
-    if (answer.kind === "error")
-      throw new Error(`Cannot read revision ${revision} of Quorate: ${answer.text}`);
-    return (answer.body as { readonly kvs?: readonly ChangedKey[] }).kvs ?? [];
+    if (response.kind === "error")
+      throw new Error(`Cannot read revision ${revision} of Quorate: ${response.text}`);
+    return (response.body as { readonly kvs?: readonly ChangedKey[] }).kvs ?? [];
   }
 
   async #repeat(request: KvRequest, revision: number): Promise<void> {
-    const answer = await this.dependencies.etcd(request);
-    if (answer.kind !== "answer" || answer.revision !== revision)
+    const response = await this.dependencies.etcd(request);
+    if (response.kind !== "answer" || response.revision !== revision)
       throw new Error(`${requestInShort(request)} made revision ${revision} of Quorate, but not of etcd`);
     this.#reached = revision;
   }
@@ -143,9 +143,9 @@ export class FollowingReference {
     learn?: (request: KvRequest, reference: Outcome) => void,
   ): Promise<readonly Difference[]> {
     const reference: Subject = async (asked) => {
-      const answer = await this.dependencies.etcd(asked);
-      if (answer.kind === "answer") this.#reached = Math.max(this.#reached, answer.revision);
-      return answer;
+      const response = await this.dependencies.etcd(asked);
+      if (response.kind === "answer") this.#reached = Math.max(this.#reached, response.revision);
+      return response;
     };
     const servers = { reference, subject: () => Promise.resolve(outcome) };
     const { unexplained } = await compareServers([request], servers, knownDifferences, learn);

@@ -95,7 +95,7 @@ export class LimitsRun implements AsyncDisposable {
    */
   async play(
     step: Step,
-    learn: (request: KvRequest, answer: Outcome) => void = () => undefined,
+    learn: (request: KvRequest, response: Outcome) => void = () => undefined,
   ): Promise<void> {
     try {
       await this.#ask(step, learn);
@@ -108,7 +108,7 @@ export class LimitsRun implements AsyncDisposable {
     this.#checkMembers(step);
   }
 
-  async #ask(step: Step, learn: (request: KvRequest, answer: Outcome) => void): Promise<void> {
+  async #ask(step: Step, learn: (request: KvRequest, response: Outcome) => void): Promise<void> {
     const before = this.#threads();
     if (step.kind === "watchers") await this.#askWatched(step, learn);
     else if (step.kind === "at once") await this.#askAtOnce(step.requests, learn);
@@ -119,7 +119,7 @@ export class LimitsRun implements AsyncDisposable {
 
   async #askWatched(
     step: Extract<Step, { readonly kind: "watchers" }>,
-    learn: (request: KvRequest, answer: Outcome) => void,
+    learn: (request: KvRequest, response: Outcome) => void,
   ): Promise<void> {
     const watched = new WatchedPair(this.#addresses, step.creations);
     try {
@@ -134,7 +134,7 @@ export class LimitsRun implements AsyncDisposable {
   }
 
   /** @returns The revision in Quorate's response. */
-  async #askOne(request: KvRequest, learn: (request: KvRequest, answer: Outcome) => void): Promise<number> {
+  async #askOne(request: KvRequest, learn: (request: KvRequest, response: Outcome) => void): Promise<number> {
     const outcome = await this.#quorate(request);
     this.#count([outcome]);
     await this.#load.settled();
@@ -144,7 +144,7 @@ export class LimitsRun implements AsyncDisposable {
 
   async #askAtOnce(
     requests: readonly KvRequest[],
-    learn: (request: KvRequest, answer: Outcome) => void,
+    learn: (request: KvRequest, response: Outcome) => void,
   ): Promise<void> {
     const outcomes = await Promise.all(requests.map(this.#quorate));
     this.#count(outcomes);

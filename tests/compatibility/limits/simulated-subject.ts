@@ -2,13 +2,13 @@ import { invariant } from "@quorate/base";
 import { statusOf } from "../../../services/kv-gateway/src/call/request-failure";
 import type { CallOutcome } from "../../../services/kv-gateway/src/call/routed-call";
 import { BACKGROUND_WORK_DEFAULTS } from "../../../services/raft-node/src/apply/background-work";
-import { answerOf, type Outcome, type Subject } from "../etcd/outcome";
+import { responseOf, type Outcome, type Subject } from "../etcd/outcome";
 import type { KvRequest } from "../etcd/request-generator";
 import { etcdMethods } from "../../harness/etcd-client";
 import { SmallCluster } from "../../simulation/small-cluster";
 
 const ELECTION_MS = 5_000;
-const ANSWER_MS_MAX = 20_000;
+const RESPONSE_TIMEOUT_MS_MAX = 20_000;
 const MIB = 1024 * 1024;
 
 /**
@@ -27,13 +27,13 @@ export function simulatedSubject(seed: number): Subject {
   let elected: Promise<void> | undefined;
   return async (request) => {
     await (elected ??= cluster.pass(ELECTION_MS));
-    let answer: Outcome | undefined;
-    ask(cluster, request, (outcome) => (answer = outcomeOf(request, outcome)));
-    for (let waited = 0; answer === undefined; waited += 50) {
-      invariant(waited < ANSWER_MS_MAX, "every request is answered");
+    let response: Outcome | undefined;
+    ask(cluster, request, (outcome) => (response = outcomeOf(request, outcome)));
+    for (let waited = 0; response === undefined; waited += 50) {
+      invariant(waited < RESPONSE_TIMEOUT_MS_MAX, "every request is answered");
       await cluster.pass(50);
     }
-    return answer;
+    return response;
   };
 }
 
@@ -62,7 +62,7 @@ function ask(
 }
 
 function outcomeOf({ method }: KvRequest, outcome: CallOutcome): Outcome {
-  if (outcome.kind === "ok") return answerOf(etcdMethods[method].decode(Uint8Array.from(outcome.bytes)));
+  if (outcome.kind === "ok") return responseOf(etcdMethods[method].decode(Uint8Array.from(outcome.bytes)));
   const { code, message } = statusOf(outcome.failure);
   return { kind: "error", code, text: message };
 }

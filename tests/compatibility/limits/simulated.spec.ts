@@ -42,7 +42,7 @@ whereEtcdIsInstalled("requests around every limit, to simulated members", () => 
             const requests = step.requests.filter(isReceived);
             const found = await compareServers(requests, servers, knownDifferences, generator.learn);
             expect(found.unexplained.map(differenceInShort)).toEqual([]);
-            expect(found.answered + found.refused).toBe(requests.length);
+            expect(found.responded + found.refused).toBe(requests.length);
           }
       } finally {
         client.close();

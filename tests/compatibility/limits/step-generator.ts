@@ -269,7 +269,7 @@ export class StepGenerator {
       return [watchers(creations, [put({ key: Buffer.from(this.#name()) })])];
     },
     "everyday requests": () =>
-      oneByOne(Array.from({ length: 30 }, () => withOneAnswer(this.#everyday.next()))),
+      oneByOne(Array.from({ length: 30 }, () => withOneResponse(this.#everyday.next()))),
   };
 
   /** A key of this length, from bytes that rows store in different ways. Only short keys may repeat. */
@@ -320,8 +320,8 @@ function isDecidable({ method, request }: KvRequest): boolean {
  * Removes fields that allow several right answers. A lagging member may answer serializable reads. Keys with equal
  * values may come in any order, which the comparison can't allow for when the values are missing.
  */
-function withOneAnswer<T>(request: T): T {
-  if (Array.isArray(request)) return request.map(withOneAnswer) as T;
+function withOneResponse<T>(request: T): T {
+  if (Array.isArray(request)) return request.map(withOneResponse) as T;
   if (
     request === null ||
     typeof request !== "object" ||
@@ -332,5 +332,5 @@ function withOneAnswer<T>(request: T): T {
   const sortsByValue = "sortTarget" in request && request.sortTarget === SortTarget.VALUE;
   const leftOut = ["serializable", ...(sortsByValue ? ["keysOnly"] : [])];
   const fields = Object.entries(request).filter(([name]) => !leftOut.includes(name));
-  return Object.fromEntries(fields.map(([name, field]) => [name, withOneAnswer(field)])) as T;
+  return Object.fromEntries(fields.map(([name, field]) => [name, withOneResponse(field)])) as T;
 }

@@ -2,7 +2,7 @@ import { randomPick, type Prng } from "@quorate/base";
 
 import { isOk, type OkOperation, type Operation, type StepResult, type Version } from "./history";
 import { elementsOf, listText } from "./list-append/list-transactions";
-import { answered, replaced, type RandomHistory } from "./random-history";
+import { withResult, replaced, type RandomHistory } from "./random-history";
 
 /** Adds an anomaly to a history, one that no correct store can produce. Returns `undefined` if the history has no suitable operation. */
 export type Corruption = (prng: Prng, history: RandomHistory) => readonly Operation[] | undefined;
@@ -21,7 +21,7 @@ export const CORRUPTIONS: Readonly<Record<string, Corruption>> = {
     );
     if (read === undefined) return undefined;
     const kvs = [{ ...versionReadBy(read)!, value: "phantom" }];
-    return replaced(operations, read, answered(read, { kind: "range", kvs }));
+    return replaced(operations, read, withResult(read, { kind: "range", kvs }));
   },
 
   "a read of a value that was overwritten before its call": (prng, { operations }) => {
@@ -37,7 +37,7 @@ export const CORRUPTIONS: Readonly<Record<string, Corruption>> = {
     const { key, value } = chosen.write.request;
     const { revision } = chosen.write.outcome;
     const old: Version = { key, value, createRevision: revision, modRevision: revision, version: 1 };
-    return replaced(operations, chosen.read, answered(chosen.read, { kind: "range", kvs: [old] }, revision));
+    return replaced(operations, chosen.read, withResult(chosen.read, { kind: "range", kvs: [old] }, revision));
   },
 
   "a refused write that was read": (prng, { operations }) => {
@@ -62,7 +62,7 @@ export const CORRUPTIONS: Readonly<Record<string, Corruption>> = {
         ),
     );
     const read = pick(prng, candidates);
-    return read && replaced(operations, read, answered(read, { kind: "range", kvs: [] }));
+    return read && replaced(operations, read, withResult(read, { kind: "range", kvs: [] }));
   },
 };
 
@@ -70,7 +70,7 @@ export const CORRUPTIONS: Readonly<Record<string, Corruption>> = {
 export const REVISION_CORRUPTIONS: Readonly<Record<string, Corruption>> = {
   "a write with the revision of another one": (prng, { operations }) => {
     const write = pick(prng, puts(operations));
-    return write && replaced(operations, write, answered(write, { kind: "put" }, write.outcome.revision + 1));
+    return write && replaced(operations, write, withResult(write, { kind: "put" }, write.outcome.revision + 1));
   },
   "a version with a wrong count": (prng, { operations }) => {
     const read = pick(
@@ -82,7 +82,7 @@ export const REVISION_CORRUPTIONS: Readonly<Record<string, Corruption>> = {
     return replaced(
       operations,
       read,
-      answered(read, { kind: "range", kvs: [{ ...stored, version: stored.version + 1 }] }),
+      withResult(read, { kind: "range", kvs: [{ ...stored, version: stored.version + 1 }] }),
     );
   },
   "a delete that counts wrongly": (prng, { operations }) => {
@@ -92,7 +92,7 @@ export const REVISION_CORRUPTIONS: Readonly<Record<string, Corruption>> = {
     return replaced(
       operations,
       deletion,
-      answered(deletion, { kind: "delete", deleted: 1 - deletion.outcome.result.deleted }),
+      withResult(deletion, { kind: "delete", deleted: 1 - deletion.outcome.result.deleted }),
     );
   },
   "a conditional write that failed, with the answer of a successful one": (prng, { operations }) => {
@@ -102,7 +102,7 @@ export const REVISION_CORRUPTIONS: Readonly<Record<string, Corruption>> = {
     );
     if (failedTxn === undefined || failedTxn.request.kind !== "txn") return undefined;
     const results = failedTxn.request.success.map((): StepResult => ({ kind: "put" }));
-    return replaced(operations, failedTxn, answered(failedTxn, { kind: "txn", succeeded: true, results }));
+    return replaced(operations, failedTxn, withResult(failedTxn, { kind: "txn", succeeded: true, results }));
   },
 };
 
@@ -162,7 +162,7 @@ function corruptListRead(
     });
   });
   const chosen = pick(prng, candidates);
-  return chosen && replaced(operations, chosen.read, answered(chosen.read, chosen.result));
+  return chosen && replaced(operations, chosen.read, withResult(chosen.read, chosen.result));
 }
 
 function gets(operations: readonly Operation[]): Get[] {

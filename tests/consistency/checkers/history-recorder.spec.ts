@@ -24,10 +24,10 @@ describe("HistoryRecorder", () => {
   });
 
   it("refuses a second simultaneous call of a client, and a second response", () => {
-    const answer = recorder.call(1, { kind: "range", key: "a" });
+    const respond = recorder.call(1, { kind: "range", key: "a" });
     expect(() => recorder.call(1, { kind: "range", key: "a" })).toThrow("two calls");
-    answer({ kind: "unknown", code: "timeout" });
-    expect(() => answer({ kind: "unknown", code: "timeout" })).toThrow("two answers");
+    respond({ kind: "unknown", code: "timeout" });
+    expect(() => respond({ kind: "unknown", code: "timeout" })).toThrow("two answers");
     recorder.call(1, { kind: "range", key: "a" });
   });
 

@@ -55,12 +55,12 @@ export function swap(
   key: string,
   value: string,
   expectedRevision: number,
-  answer: { readonly succeeded: boolean; readonly revision: number },
+  response: { readonly succeeded: boolean; readonly revision: number },
 ): Operation {
-  const results = answer.succeeded ? [{ kind: "put" } as const] : [];
-  return ok(client, span, swapRequest(key, value, expectedRevision), answer.revision, {
+  const results = response.succeeded ? [{ kind: "put" } as const] : [];
+  return ok(client, span, swapRequest(key, value, expectedRevision), response.revision, {
     kind: "txn",
-    succeeded: answer.succeeded,
+    succeeded: response.succeeded,
     results,
   });
 }

@@ -12,11 +12,11 @@ import type {
 export function operationText(operation: Operation): string {
   const { client, calledAt, returnedAt, request, outcome } = operation;
   const until = outcome.kind === "unknown" || returnedAt === Infinity ? "never" : returnedAt.toFixed(1);
-  const answer =
+  const response =
     outcome.kind === "ok"
       ? `${resultText(outcome.result)} at revision ${outcome.revision}`
       : `${outcome.kind} (${outcome.code})`;
-  return `client ${client} [${calledAt.toFixed(1)}, ${until}] ${requestText(request)} -> ${answer}`;
+  return `client ${client} [${calledAt.toFixed(1)}, ${until}] ${requestText(request)} -> ${response}`;
 }
 
 export function requestText(request: StoreRequest): string {

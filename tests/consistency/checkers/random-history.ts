@@ -93,6 +93,6 @@ export function replaced(
 }
 
 /** Returns the same response with another result, and optionally another revision. */
-export function answered(operation: OkOperation, result: StoreResult, revision = operation.outcome.revision) {
+export function withResult(operation: OkOperation, result: StoreResult, revision = operation.outcome.revision) {
   return { outcome: { kind: "ok", revision, result } } as const;
 }

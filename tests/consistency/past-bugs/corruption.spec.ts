@@ -5,7 +5,7 @@ import type { MemberId } from "@quorate/raft";
 import type { Command, CommittedEntry } from "@quorate/state-machine";
 import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import { SILENT_LOGGER } from "@quorate/telemetry";
-import { decodeMaintenanceRequest, encodeNodeAnswer, Subjects } from "@quorate/wire";
+import { decodeMaintenanceRequest, encodeNodeResponse, Subjects } from "@quorate/wire";
 import { putRequest } from "../../../libs/mvcc/testing/requests";
 import { StateFixture } from "../../../libs/state-machine/testing/state-fixture";
 import type { NodeView } from "../../../services/raft-node/src/messages/raft-messages";
@@ -29,7 +29,7 @@ function comparison(hashes: ReadonlyMap<MemberId, number>, compactRevision = () 
       if (hash === undefined || (query.kind !== "hash-kv" && query.kind !== "hash-state")) return;
       const response = { hash, compactRevision: compactRevision(), hashRevision: query.revision };
       const bytes = etcdserverpb.HashKVResponse.encode(response).finish();
-      transport.publish(reply!, encodeNodeAnswer({ kind: "results", results: [{ ok: true, bytes }] }));
+      transport.publish(reply!, encodeNodeResponse({ kind: "results", results: [{ ok: true, bytes }] }));
     });
   }
   const verdicts: HashVerdict[] = [];

@@ -15,12 +15,12 @@ describe("elections", () => {
     const ahead = new LoneMember({ terms: [1], term: 9 }); // it can't win, because its log is shorter
     ahead.tick(10);
     ahead.receive(2, preVote(2, idAt(logOf([1, 1]), 2)));
-    const [answer] = ahead.sent("pre-vote-response");
-    expect(answer).toMatchObject({ to: 2, message: { granted: false, term: 9 } });
+    const [response] = ahead.sent("pre-vote-response");
+    expect(response).toMatchObject({ to: 2, message: { granted: false, term: 9 } });
 
     const behind = new LoneMember({ terms: [1, 1], term: 1 });
     behind.tickUntilCampaign();
-    behind.receive(2, answer!.message);
+    behind.receive(2, response!.message);
     expect(behind.status).toMatchObject({ role: "follower", term: 9 });
     behind.clear();
     behind.tickUntilCampaign();

@@ -134,7 +134,7 @@ describe("locks", () => {
   it("etcd #11456: a client whose lease ended while it waited for a lock gets an error and not the lock", async () => {
     const bench = new RecipeBench();
     for (const lease of [1n, 2n]) await bench.grant(lease);
-    await bench.answered(lock(bench, 1n));
+    await bench.awaitResponse(lock(bench, 1n));
     const second = lock(bench, 2n);
     await bench.pass();
     bench.store.hold(); // the fan-out is slow, so both ends become known at the same time
@@ -142,13 +142,13 @@ describe("locks", () => {
     await bench.revoke(1n);
     bench.store.release();
     await bench.pass();
-    expect([second.answer, second.failure]).toEqual([undefined, "2 mutex: session is expired"]);
+    expect([second.response, second.failure]).toEqual([undefined, "2 mutex: session is expired"]);
   });
 
   it("etcd #11457, #10811: a guarded write by a former lock holder does nothing", async () => {
     const bench = new RecipeBench();
     for (const lease of [1n, 2n]) await bench.grant(lease);
-    const first = await bench.answered(lock(bench, 1n));
+    const first = await bench.awaitResponse(lock(bench, 1n));
     const created = first.header!.revision!;
     const guarded = () =>
       bench.ask(
@@ -159,9 +159,9 @@ describe("locks", () => {
         }),
         etcdserverpb.TxnResponse,
       );
-    expect((await bench.answered(guarded())).succeeded).toBe(true);
+    expect((await bench.awaitResponse(guarded())).succeeded).toBe(true);
     await bench.revoke(1n); // the holder doesn't know yet
-    await bench.answered(lock(bench, 2n));
-    expect((await bench.answered(guarded())).succeeded).toBe(false);
+    await bench.awaitResponse(lock(bench, 2n));
+    expect((await bench.awaitResponse(guarded())).succeeded).toBe(false);
   });
 });

@@ -2,7 +2,7 @@ import { RAFT_DEFAULTS } from "../../../libs/raft/src/options";
 import { at, LoneMember, member, term } from "../../../libs/raft/testing/lone-member";
 import { linesWith, RaftScene } from "./raft-scenario";
 
-const answer = (now: number, round: number) =>
+const respond = (now: number, round: number) =>
   ({ kind: "heartbeat-response", term: term(now), round, needsSnapshot: false }) as const;
 
 function established(voters = 3): LoneMember {
@@ -20,13 +20,13 @@ describe("linearizable reads", () => {
     one.step(ask);
     const first = one.sent("heartbeat").at(-1)!.message.round;
     one.step(ask); // repeated under the same id, while the responses are on the way
-    one.receive(2, answer(1, first));
+    one.receive(2, respond(1, first));
     expect(one.did("read-ready")).toMatchObject([{ ids: [7] }]); // answers to the first round
     const second = one.sent("heartbeat").at(-1)!.message.round;
     expect(second).toBeGreaterThan(first);
-    one.receive(3, answer(1, first));
+    one.receive(3, respond(1, first));
     expect(one.did("read-ready")).toHaveLength(1);
-    one.receive(3, answer(1, second));
+    one.receive(3, respond(1, second));
     expect(one.did("read-ready")).toHaveLength(2);
   });
 
@@ -48,11 +48,11 @@ describe("linearizable reads", () => {
     one.clear();
     const id = one.read();
     one.tick();
-    one.receive(2, answer(2, one.sent("heartbeat").at(-1)!.message.round));
+    one.receive(2, respond(2, one.sent("heartbeat").at(-1)!.message.round));
     expect(one.did("read-ready")).toEqual([]);
     one.acknowledge(2, 3);
     one.tick();
-    one.receive(2, answer(2, one.sent("heartbeat").at(-1)!.message.round));
+    one.receive(2, respond(2, one.sent("heartbeat").at(-1)!.message.round));
     expect(one.did("read-ready")).toMatchObject([{ ids: [id], index: 3 }]);
   });
 
@@ -75,11 +75,11 @@ describe("linearizable reads", () => {
     one.step({ kind: "transfer-leadership", id: 90, to: member(3) });
     one.clear();
     const second = one.read();
-    one.receive(2, answer(1, round));
+    one.receive(2, respond(1, round));
     expect(one.did("read-ready").flatMap(({ ids }) => ids)).toEqual([first]);
     const next = one.sent("heartbeat")[0]!.message.round;
     expect(next).toBeGreaterThan(round);
-    one.receive(2, answer(1, next));
+    one.receive(2, respond(1, next));
     expect(one.did("read-ready").flatMap(({ ids }) => ids)).toEqual([first, second]);
   });
 
@@ -89,7 +89,7 @@ describe("linearizable reads", () => {
     expect(follower.did("read-failed")).toMatchObject([{ ids: [lost], reason: "no-leader" }]);
     const leader = established();
     leader.receive(2, { kind: "read-index", term: term(1), id: 5 });
-    leader.receive(3, answer(2, 0));
+    leader.receive(3, respond(2, 0));
     expect(leader.sent("read-index-response")).toMatchObject([
       { to: 2, message: { id: 5, index: undefined } },
     ]);

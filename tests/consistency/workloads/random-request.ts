@@ -90,9 +90,9 @@ export function noteSeen(
   }
   const results = result.kind === "txn" ? result.results : [result];
   steps.forEach((step, index) => {
-    const answer = results[index];
-    if (step.kind !== "range" || answer?.kind !== "range") return;
+    const response = results[index];
+    if (step.kind !== "range" || response?.kind !== "range") return;
     if (step.rangeEnd === undefined) seen.set(step.key, undefined);
-    for (const version of answer.kvs) seen.set(version.key, version);
+    for (const version of response.kvs) seen.set(version.key, version);
   });
 }

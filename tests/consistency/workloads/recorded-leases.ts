@@ -127,10 +127,10 @@ export class RecordedLeases {
       await pause(lease.ttlMs / 3);
       const calledAt = performance.now();
       const ID = Number.parseInt(lease.id, 16);
-      const answers = await this.#attempt(() => client.leaseKeepAlive([{ ID }]), []);
-      const [answer] = answers ?? [];
-      if (answer === undefined) continue;
-      if (Number(answer.TTL) === 0) return this.#checkMayHaveEnded(lease, "a renewal was told that it is gone");
+      const responses = await this.#attempt(() => client.leaseKeepAlive([{ ID }]), []);
+      const [response] = responses ?? [];
+      if (response === undefined) continue;
+      if (Number(response.TTL) === 0) return this.#checkMayHaveEnded(lease, "a renewal was told that it is gone");
       lease.acknowledged.push(calledAt);
     }
   }

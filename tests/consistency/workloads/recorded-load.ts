@@ -76,14 +76,14 @@ export class RecordedLoad {
     return this.#operations;
   }
 
-  get answered(): number {
+  get successCount(): number {
     return this.#operations.filter(isOk).length;
   }
 
   /** Waits for `count` more successful calls. */
-  async untilAnswered(count: number, withinMs: number): Promise<void> {
-    const target = this.answered + count;
-    await eventually(`${count} more answers`, { withinMs }, () => this.answered >= target);
+  async waitForSuccesses(count: number, withinMs: number): Promise<void> {
+    const target = this.successCount + count;
+    await eventually(`${count} more answers`, { withinMs }, () => this.successCount >= target);
   }
 
   /** Waits for the calls that have begun, and starts no more. */

@@ -1,7 +1,7 @@
 import type { Outcome, StoreRequest } from "../checkers/history";
 import { CallError, EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { NatsCaller } from "../../harness/nats-caller";
-import { decodeStoreAnswer, encodeStoreRequest, type StoreMethod } from "./store-messages";
+import { decodeStoreResponse, encodeStoreRequest, type StoreMethod } from "./store-messages";
 
 /** A client for the requests of histories. Its calls never throw: the outcome includes errors. */
 export interface StoreClient extends AsyncDisposable {
@@ -46,7 +46,7 @@ export class GrpcStoreClient implements StoreClient {
   async call(request: StoreRequest): Promise<Outcome> {
     const { method, bytes } = encodeStoreRequest(request);
     try {
-      return decodeStoreAnswer(request, await this.#client.callWithBytes(PATHS[method], bytes));
+      return decodeStoreResponse(request, await this.#client.callWithBytes(PATHS[method], bytes));
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
       return failedOutcome(error.code, error.text);
@@ -82,9 +82,9 @@ export class NatsStoreClient implements StoreClient {
     const { method, bytes } = encodeStoreRequest(request);
     const subject = `quorate.${cluster}.${SUBJECTS[method]}`;
     try {
-      const answer = await this.caller.request(subject, { data: bytes }, timeoutMs);
-      if (answer.errorCode !== 0) return failedOutcome(answer.errorCode, answer.errorText);
-      return decodeStoreAnswer(request, answer.data);
+      const response = await this.caller.request(subject, { data: bytes }, timeoutMs);
+      if (response.errorCode !== 0) return failedOutcome(response.errorCode, response.errorText);
+      return decodeStoreResponse(request, response.data);
     } catch (error) {
       // The broker has reported a timeout or a lost connection. The request may have arrived.
       if ((error as Error).name !== "NatsError") throw error;

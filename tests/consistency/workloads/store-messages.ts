@@ -58,7 +58,7 @@ export function encodeStoreRequest(request: StoreRequest): {
 }
 
 /** Decodes the response to `request` into the result of a history. */
-export function decodeStoreAnswer(
+export function decodeStoreResponse(
   request: StoreRequest,
   bytes: Uint8Array,
 ): { readonly kind: "ok"; readonly revision: number; readonly result: StoreResult } {

@@ -105,11 +105,11 @@ export class EtcdInstance {
         const key = Buffer.from(request.key!).toString();
         const calledAt = performance.now();
         try {
-          const answer = await part.attempt(() => client().put(request));
-          const revision = Number(answer.header!.revision);
+          const response = await part.attempt(() => client().put(request));
+          const revision = Number(response.header!.revision);
           ledger.add({ key, calledAt, returnedAt: performance.now(), revision });
           watch.expect(revision);
-          return answer;
+          return response;
         } catch (error) {
           failures += 1;
           throw error;

@@ -111,11 +111,11 @@ export class Unit {
    * @throws {Error} Its status isn't OK.
    */
   async page(path: string): Promise<string> {
-    const answer = await fetch(`http://${this.machine.ip}:${HEALTH_PORTS[this.service]}/${path}`, {
+    const response = await fetch(`http://${this.machine.ip}:${HEALTH_PORTS[this.service]}/${path}`, {
       signal: AbortSignal.timeout(PROBE_MS),
     });
-    const text = await answer.text();
-    if (!answer.ok) throw new Error(`${this.name} answers /${path} with ${answer.status}: ${text}`);
+    const text = await response.text();
+    if (!response.ok) throw new Error(`${this.name} answers /${path} with ${response.status}: ${text}`);
     return text;
   }
 

@@ -70,7 +70,7 @@ describe("the audit logs of three members", () => {
     await http.post("/v3/kv/deleterange", { key: base64("a/1") });
     await using nats = await NatsCaller.connect(members.planOf("m3").natsUrl);
     const request = { key: base64("a/1"), value: base64(SECRET) };
-    expect((await nats.json(`quorate.${members.name}.kv.put`, request)).answer.errorText).toBe("");
+    expect((await nats.json(`quorate.${members.name}.kv.put`, request)).response.errorText).toBe("");
 
     const { entries, warnings } = await audit("--key", "a/1");
     expect(warnings).toBe("");
@@ -94,8 +94,8 @@ describe("the audit logs of three members", () => {
     const lease = BigInt(ID).toString(16);
     await http.post("/v3/kv/put", { key: base64("leased"), lease: ID });
     await eventually("the key to be gone", WITHIN, async () => {
-      const { json: answer } = await http.post("/v3/kv/range", { key: base64("leased") });
-      return (answer as { readonly count?: string }).count === undefined;
+      const { json: response } = await http.post("/v3/kv/range", { key: base64("leased") });
+      return (response as { readonly count?: string }).count === undefined;
     });
     const { entries } = await eventually("an entry about the end", WITHIN, async () => {
       const found = await audit("--key", "leased");

@@ -100,8 +100,8 @@ describe("a member with users", () => {
     await using nats = await NatsCaller.connect(natsUrl);
     for (const text of [PLANTED.userPassword, `{"name":"ann","password":{"p":"${PLANTED.userPassword}"}}`]) {
       const request = { data: Buffer.from(text), contentType: "text/json" };
-      const answer = await nats.request(`quorate.${members.name}.auth.authenticate`, request);
-      errors.push(`${answer.errorCode} ${answer.errorText}`);
+      const response = await nats.request(`quorate.${members.name}.auth.authenticate`, request);
+      errors.push(`${response.errorCode} ${response.errorText}`);
     }
     const statistics = await nats.request("$SRV.STATS", { data: Buffer.alloc(0) });
     errors.push(Buffer.from(statistics.data).toString());

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { QuorateClient } from "@quorate/client";
 import { run, type Finished } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
-import { HttpCaller, type HttpAnswer } from "../../harness/http-caller";
+import { HttpCaller, type HttpResponse } from "../../harness/http-caller";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
@@ -15,7 +15,7 @@ const HASH = Buffer.from("$2b$04$pFMez7gyh.dibV8wBzoNsuPPOfChGs0G3Kh2ypaSDgz7C6Z
 const quorate = (...args: readonly string[]): Promise<Finished> =>
   run(nodeExecutable, [serviceMain("quorate"), ...args], { timeoutMs: 60_000 });
 
-function post(address: string, path: string, body: object, token?: string): Promise<HttpAnswer> {
+function post(address: string, path: string, body: object, token?: string): Promise<HttpResponse> {
   return new HttpCaller(address).post(
     `/v3/${path}`,
     body,

@@ -50,11 +50,11 @@ describe("a member with users", () => {
     const sent = headers();
     sent.set("Content-Type", "text/json");
     if (authorization !== undefined) sent.set("Authorization", authorization);
-    const answer = await nats.request(`quorate.${members.name}.${method}`, JSON.stringify(request), {
+    const response = await nats.request(`quorate.${members.name}.${method}`, JSON.stringify(request), {
       headers: sent,
       timeout: 10_000,
     });
-    return answer.headers?.get("Nats-Service-Error") ?? "";
+    return response.headers?.get("Nats-Service-Error") ?? "";
   }
 
   it("ends the watches of those who may no longer read", async () => {

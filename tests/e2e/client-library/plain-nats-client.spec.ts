@@ -41,7 +41,7 @@ interface KeyValue {
 }
 
 /** The parts of etcd's responses that these tests read. */
-interface AnswerBody {
+interface ResponseBody {
   readonly kvs?: readonly KeyValue[];
   readonly prev_kvs?: readonly KeyValue[];
   readonly responses?: readonly { readonly response_range?: { readonly kvs: readonly KeyValue[] } }[];
@@ -59,19 +59,19 @@ interface ServiceEndpoint {
   readonly last_error: string;
 }
 
-interface ServiceAnswer {
+interface ServiceResponse {
   readonly metadata: Readonly<Record<string, string>>;
   readonly endpoints: readonly ServiceEndpoint[];
 }
 
-interface Answer {
+interface NatsReply {
   readonly error: { readonly code: number; readonly text: string; readonly outcome: string } | undefined;
   /** As etcd's JSON, whatever the format was. */
-  readonly json: AnswerBody;
+  readonly json: ResponseBody;
 }
 
 interface Large {
-  readonly answer: Answer;
+  readonly response: NatsReply;
   /** Bytes of keys or values in the response. */
   readonly got: () => number;
   /** Bytes that the response should have. Default: as many as the test wants. */
@@ -107,7 +107,7 @@ describe("a plain NATS client", () => {
     rpc: string,
     request: { readonly [name: string]: JsonValue },
     format: Format = "protobuf",
-  ): Promise<Answer> {
+  ): Promise<NatsReply> {
     const { request: requestType, response } = rpcSchemaOf(rpc);
     const options = { text: format === "text/json" };
     const encoded = messageFromJson(requestType, request, { strict: true });
@@ -117,24 +117,24 @@ describe("a plain NATS client", () => {
     given.set("Content-Type", isProtobuf ? "application/protobuf" : format);
     received = [];
     const noMux = randomBytes(1)[0]! % 2 === 0;
-    const answer = await nats.request(`quorate.${cluster.name}.${method}`, payload, {
+    const reply = await nats.request(`quorate.${cluster.name}.${method}`, payload, {
       timeout: 20_000,
       headers: given,
       ...(noMux ? { noMux, reply: `_INBOX.plain.${randomBytes(8).toString("hex")}` } : {}),
     });
     await nats.flush();
     expect(received).toHaveLength(1);
-    expect(answer.headers?.has("Quorate-Fragment") ?? false).toBe(false);
-    const code = Number(answer.headers?.get("Nats-Service-Error-Code") ?? 0);
+    expect(reply.headers?.has("Quorate-Fragment") ?? false).toBe(false);
+    const code = Number(reply.headers?.get("Nats-Service-Error-Code") ?? 0);
     if (code !== 0) {
-      expect(answer.data).toHaveLength(0);
+      expect(reply.data).toHaveLength(0);
       const [text, outcome] = ["Nats-Service-Error", "Quorate-Outcome"].map((name) =>
-        answer.headers!.get(name),
+        reply.headers!.get(name),
       );
       return { error: { code, text: text!, outcome: outcome! }, json: {} };
     }
-    if (isProtobuf) return { error: undefined, json: messageToJson(response, answer.data) };
-    const message = messageFromJson(response, answer.json(), { strict: true, ...options });
+    if (isProtobuf) return { error: undefined, json: messageToJson(response, reply.data) };
+    const message = messageFromJson(response, reply.json(), { strict: true, ...options });
     return { error: undefined, json: messageToJson(response, message) };
   }
 
@@ -157,28 +157,28 @@ describe("a plain NATS client", () => {
   /** The calls whose responses can be large. Each returns what came back of how many bytes. */
   const CALLS: Readonly<Record<string, (bytes: number, format: Format, key: string) => Promise<Large>>> = {
     "kv.range": async (bytes, format, key) => {
-      const answer = await call("kv.range", "etcdserverpb.KV/Range", await fill(key, bytes), format);
-      return { answer, got: () => sum(answer.json.kvs!.map(valueOf)) };
+      const response = await call("kv.range", "etcdserverpb.KV/Range", await fill(key, bytes), format);
+      return { response, got: () => sum(response.json.kvs!.map(valueOf)) };
     },
     "kv.deleterange": async (bytes, format, key) => {
       const request = { ...(await fill(key, bytes)), prev_kv: true };
-      const answer = await call("kv.deleterange", "etcdserverpb.KV/DeleteRange", request, format);
-      return { answer, got: () => sum(answer.json.prev_kvs!.map(valueOf)) };
+      const response = await call("kv.deleterange", "etcdserverpb.KV/DeleteRange", request, format);
+      return { response, got: () => sum(response.json.prev_kvs!.map(valueOf)) };
     },
     "kv.txn": async (bytes, format, key) => {
       const request = {
         success: [{ request_range: await fill(key, bytes) }, { request_put: { key: base64("txn") } }],
       };
-      const answer = await call("kv.txn", "etcdserverpb.KV/Txn", request, format);
-      return { answer, got: () => sum(answer.json.responses![0]!.response_range!.kvs.map(valueOf)) };
+      const response = await call("kv.txn", "etcdserverpb.KV/Txn", request, format);
+      return { response, got: () => sum(response.json.responses![0]!.response_range!.kvs.map(valueOf)) };
     },
     "kv.put": async (bytes, format, name) => {
       const key = base64(name);
       const stored = Math.min(bytes, ONE_VALUE_MAX);
       const value = Buffer.alloc(stored, "x").toString("base64");
       await call("kv.put", "etcdserverpb.KV/Put", { key, value });
-      const answer = await call("kv.put", "etcdserverpb.KV/Put", { key, prev_kv: true }, format);
-      return { answer, got: () => valueOf(answer.json.prev_kv!), stored };
+      const response = await call("kv.put", "etcdserverpb.KV/Put", { key, prev_kv: true }, format);
+      return { response, got: () => valueOf(response.json.prev_kv!), stored };
     },
     "election.leader": async (bytes, format, text) => {
       const { ID: lease } = (await call("lease.grant", "etcdserverpb.Lease/LeaseGrant", { TTL: "600" })).json;
@@ -186,8 +186,8 @@ describe("a plain NATS client", () => {
       const stored = Math.min(bytes, ONE_VALUE_MAX);
       const value = Buffer.alloc(stored, "x").toString("base64");
       await call("election.campaign", "v3electionpb.Election/Campaign", { name, lease: lease!, value });
-      const answer = await call("election.leader", "v3electionpb.Election/Leader", { name }, format);
-      return { answer, got: () => valueOf(answer.json.kv!), stored };
+      const response = await call("election.leader", "v3electionpb.Election/Leader", { name }, format);
+      return { response, got: () => valueOf(response.json.kv!), stored };
     },
     "lease.timetolive": async (bytes, format, name) => {
       const granted = await call("lease.grant", "etcdserverpb.Lease/LeaseGrant", { TTL: "600" });
@@ -197,9 +197,9 @@ describe("a plain NATS client", () => {
         await call("kv.put", "etcdserverpb.KV/Put", { key, lease: ID });
       }
       const request = { ID, keys: true };
-      const answer = await call("lease.timetolive", "etcdserverpb.Lease/LeaseTimeToLive", request, format);
+      const response = await call("lease.timetolive", "etcdserverpb.Lease/LeaseTimeToLive", request, format);
       await call("lease.revoke", "etcdserverpb.Lease/LeaseRevoke", { ID });
-      return { answer, got: () => sum(answer.json.keys!.map((value) => valueOf({ value }))) };
+      return { response, got: () => sum(response.json.keys!.map((value) => valueOf({ value }))) };
     },
   };
 
@@ -212,8 +212,8 @@ describe("a plain NATS client", () => {
       bytesAround,
       async (name, format, bytes) => {
         run += 1;
-        const { answer, got, stored = bytes } = await CALLS[name]!(bytes, format, `run${run}`);
-        const { error } = answer;
+        const { response, got, stored = bytes } = await CALLS[name]!(bytes, format, `run${run}`);
+        const { error } = response;
         seen[error === undefined ? "whole" : "refused"] += 1;
         if (error === undefined) return expect(got()).toBe(stored);
         const advice = ADVICE[name] ?? "ask over HTTP";
@@ -251,13 +251,13 @@ describe("a plain NATS client", () => {
         const [size] = (await fc.sample(bytesAround, { numRuns: 1 })) as [number];
         const name = "n".repeat(Math.min(size, MAX_PAYLOAD - 200));
         const payload = JSON.stringify({ [name]: 1 });
-        const answer = await nats.request(`quorate.${cluster.name}.${service}.${method}`, payload, {
+        const response = await nats.request(`quorate.${cluster.name}.${service}.${method}`, payload, {
           timeout: 20_000,
           headers: json,
         });
-        expect(answer.data).toHaveLength(0);
-        expect(answer.headers!.get("Nats-Service-Error-Code")).toMatch(/^(3|12)$/);
-        expect(answer.headers!.get("Nats-Service-Error").length).toBeLessThan(500);
+        expect(response.data).toHaveLength(0);
+        expect(response.headers!.get("Nats-Service-Error-Code")).toMatch(/^(3|12)$/);
+        expect(response.headers!.get("Nats-Service-Error").length).toBeLessThan(500);
       }
     },
   );
@@ -280,9 +280,9 @@ describe("a plain NATS client", () => {
   }, 30_000);
 
   it("finds the cluster's name, the known fields and the errors by service discovery", async () => {
-    const ask = async (verb: string): Promise<ServiceAnswer> =>
+    const ask = async (verb: string): Promise<ServiceResponse> =>
       (await nats.request(`$SRV.${verb}.quorate-kv-gateway`, "", { timeout: 5000 })).json();
-    const kvOf = ({ endpoints }: ServiceAnswer): ServiceEndpoint =>
+    const kvOf = ({ endpoints }: ServiceResponse): ServiceEndpoint =>
       endpoints.find(({ name }) => name === "kv")!;
     const info = await ask("INFO");
     expect(info.metadata).toEqual({

@@ -222,8 +222,8 @@ export class QuorateSource implements AsyncDisposable {
 }
 
 async function idOf(name: string, server: Server): Promise<bigint> {
-  type Answer = { readonly members: { readonly ID: string; readonly name?: string }[] };
-  const { members } = await server.call<Answer>("cluster/member/list");
+  type MemberListResponse = { readonly members: { readonly ID: string; readonly name?: string }[] };
+  const { members } = await server.call<MemberListResponse>("cluster/member/list");
   return BigInt(members.find((member) => member.name === name)!.ID);
 }
 

@@ -229,8 +229,8 @@ async function leasesOf(server: Server, digit: string): Promise<unknown> {
   const ids = (await server.leases()).filter((id) => id.startsWith(digit));
   return await Promise.all(
     ids.map(async (ID) => {
-      type Answer = { readonly grantedTTL: string; readonly keys?: string[] };
-      const { grantedTTL, keys = [] } = await server.call<Answer>("lease/timetolive", { ID, keys: true });
+      type LeaseResponse = { readonly grantedTTL: string; readonly keys?: string[] };
+      const { grantedTTL, keys = [] } = await server.call<LeaseResponse>("lease/timetolive", { ID, keys: true });
       return [ID, grantedTTL, keys.sort()];
     }),
   );

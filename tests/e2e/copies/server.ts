@@ -49,9 +49,9 @@ export class Server {
   }
 
   /** @returns The response without its header. @throws The server refused. */
-  async call<Answer extends object = object>(path: string, body: object = {}): Promise<Answer> {
-    const { header: _, ...answer } = await this.#post<{ readonly header?: unknown }>(path, body);
-    return answer as Answer;
+  async call<Result extends object = object>(path: string, body: object = {}): Promise<Result> {
+    const { header: _, ...response } = await this.#post<{ readonly header?: unknown }>(path, body);
+    return response as Result;
   }
 
   async put(key: string, value: string, lease = 0): Promise<void> {
@@ -100,8 +100,8 @@ export class Server {
   }
 
   async names(kind: "user" | "role"): Promise<readonly string[]> {
-    const answer = await this.call<Partial<Record<"users" | "roles", string[]>>>(`auth/${kind}/list`);
-    return answer[`${kind}s`] ?? [];
+    const response = await this.call<Partial<Record<"users" | "roles", string[]>>>(`auth/${kind}/list`);
+    return response[`${kind}s`] ?? [];
   }
 
   /** etcd doesn't know the route, and has none. */
@@ -134,11 +134,11 @@ export class Server {
     for (const role of await this.names("role")) await this.call("auth/role/delete", { role });
   }
 
-  async #post<Answer>(path: string, body: object): Promise<Answer> {
+  async #post<Result>(path: string, body: object): Promise<Result> {
     const headers = this.#token === undefined ? {} : { authorization: this.#token };
     const { status, json, text } = await this.#http.post(`/v3/${path}`, body, headers);
     if (status !== 200) throw new Error(`${path} at ${this.address}: ${text}`);
-    return json as Answer;
+    return json as Result;
   }
 }
 

@@ -225,8 +225,8 @@ class DamageBench implements AsyncDisposable {
   }
 
   async alarms(): Promise<{ memberID: string; alarm: number }[]> {
-    const answer = await this.client.call(etcdMethods.alarm, {});
-    return (answer.alarms ?? []).map(({ memberID, alarm }) => ({
+    const response = await this.client.call(etcdMethods.alarm, {});
+    return (response.alarms ?? []).map(({ memberID, alarm }) => ({
       memberID: `${memberID}`,
       alarm: Number(alarm),
     }));

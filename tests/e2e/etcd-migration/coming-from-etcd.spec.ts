@@ -678,7 +678,7 @@ whereEtcdIsInstalled("three prepared etcds with TLS and users, under Kubernetes"
       const renewed: number[] = [];
       const renew = (): Promise<unknown> =>
         client.leaseKeepAlive([{ ID }]).then(
-          (answers) => answers.map(({ TTL }) => renewed.push(Number(TTL))),
+          (responses) => responses.map(({ TTL }) => renewed.push(Number(TTL))),
           () => undefined,
         );
       stack.adopt(

@@ -65,8 +65,8 @@ export class MixedLoad {
         } else if (step % 5 === 0) {
           this.#heard(await client.txn(swap(key, value)));
         } else {
-          const answer = await client.put({ key: Buffer.from(key), value: Buffer.from(value), lease });
-          this.puts.push({ key, value, revision: this.#heard(answer) });
+          const response = await client.put({ key: Buffer.from(key), value: Buffer.from(value), lease });
+          this.puts.push({ key, value, revision: this.#heard(response) });
         }
       } catch {
         // The member is gone, or the lease has ended.

@@ -30,7 +30,7 @@ export interface Target {
 }
 
 /** A response in etcd's JSON, with the fields that later calls need. */
-export interface Answer {
+export interface CallResponse {
   readonly header?: { readonly revision?: string };
   readonly member?: { readonly ID: string };
   readonly token?: string;
@@ -50,10 +50,10 @@ export interface Request {
 export interface Caller {
   serves(name: OperationName): boolean;
   /** @returns The last response. @throws {Error} The call has failed. */
-  call(target: Target, request: Request): Promise<Answer>;
+  call(target: Target, request: Request): Promise<CallResponse>;
 }
 
-const NATS_ANSWER_MS = 60_000;
+const NATS_RESPONSE_TIMEOUT_MS = 60_000;
 
 export const CALLERS: Readonly<Record<"grpc" | "http" | "nats", Caller>> = {
   grpc: { serves: () => true, call: overGrpc },
@@ -77,10 +77,10 @@ async function lastOf<T>(messages: AsyncIterable<T>, { name, isEndless }: Reques
 }
 
 /** On the wire, a unary call is a stream with one message each way. */
-async function overGrpc({ address, certificates }: Target, request: Request): Promise<Answer> {
+async function overGrpc({ address, certificates }: Target, request: Request): Promise<CallResponse> {
   const { name, metadata } = request;
   const client = new Client(address, clientTls(certificates));
-  const decode = (bytes: Buffer): Answer => messageToJson(rpcSchemaOf(name).response, bytes);
+  const decode = (bytes: Buffer): CallResponse => messageToJson(rpcSchemaOf(name).response, bytes);
   const stream = client.makeBidiStreamRequest(
     grpcPathOf(name),
     encoded,
@@ -88,14 +88,14 @@ async function overGrpc({ address, certificates }: Target, request: Request): Pr
     Metadata.fromHttp2Headers(metadata),
   );
   try {
-    return await lastOf<Answer>(stream.end(request), request);
+    return await lastOf<CallResponse>(stream.end(request), request);
   } finally {
     stream.on("error", () => undefined).cancel();
     client.close();
   }
 }
 
-async function overHttp({ address, certificates }: Target, request: Request): Promise<Answer> {
+async function overHttp({ address, certificates }: Target, request: Request): Promise<CallResponse> {
   const { name, body, metadata } = request;
   const options = { ...clientFiles(certificates), method: "POST", headers: metadata, agent: false };
   const sent = httpsRequest(`https://${address}${httpPathOf(name)}`, options).end(JSON.stringify(body));
@@ -103,15 +103,15 @@ async function overHttp({ address, certificates }: Target, request: Request): Pr
   try {
     const line = await lastOf(createInterface({ input: response }), request);
     if (response.statusCode !== 200 || line.startsWith('{"error"')) throw new Error(line);
-    const answer = JSON.parse(line) as Answer & { readonly result?: Answer };
-    return answer.result ?? answer;
+    const reply = JSON.parse(line) as CallResponse & { readonly result?: CallResponse };
+    return reply.result ?? reply;
   } finally {
     response.destroy();
   }
 }
 
 /** Uses the secret of an application, unless brokers keep the operation for operators. */
-async function overNats(target: Target, request: Request): Promise<Answer> {
+async function overNats(target: Target, request: Request): Promise<CallResponse> {
   const { cluster, natsUrl, certificates, secrets } = target;
   const { name, metadata } = request;
   const subject = natsSubjectOf(name)!;
@@ -126,12 +126,12 @@ async function overNats(target: Target, request: Request): Promise<Answer> {
     inboxPrefix,
   });
   try {
-    const options = { headers: headers(), timeout: NATS_ANSWER_MS };
+    const options = { headers: headers(), timeout: NATS_RESPONSE_TIMEOUT_MS };
     for (const [header, value] of Object.entries(metadata)) options.headers.set(header, value);
-    const answer = await connection.request(`quorate.${cluster}.${subject}`, encoded(request), options);
-    if (answer.headers?.has("Nats-Service-Error") === true)
-      throw new Error(answer.headers.get("Nats-Service-Error"));
-    return messageToJson(rpcSchemaOf(name).response, answer.data);
+    const response = await connection.request(`quorate.${cluster}.${subject}`, encoded(request), options);
+    if (response.headers?.has("Nats-Service-Error") === true)
+      throw new Error(response.headers.get("Nats-Service-Error"));
+    return messageToJson(rpcSchemaOf(name).response, response.data);
   } finally {
     await connection.close();
   }

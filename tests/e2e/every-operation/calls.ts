@@ -3,14 +3,14 @@ import type { OperationName } from "@quorate/protocol";
 import type { MemberCluster } from "../../harness/member-cluster";
 import type { Operator } from "../../harness/operator";
 import { succeed, untilLeaderMissed, untilSwitchable } from "../../harness/two-sites";
-import type { Answer } from "./callers";
+import type { CallResponse } from "./callers";
 
 /** The cluster that the calls change. All go to m1, which is its only member at first. */
 export interface Scenario {
   readonly members: MemberCluster;
   readonly operator: Operator;
   readonly witnessUrl: string;
-  readonly answers: Partial<Record<OperationName, Answer>>;
+  readonly responses: Partial<Record<OperationName, CallResponse>>;
 }
 
 /** A request that succeeds, and what its audit entry says of it. */
@@ -33,13 +33,13 @@ const ROLE: Call = { body: { role: "r" }, details: { role: "r" } };
 const READ: Call = { body: { key }, keys: [{ do: "read", key: "k" }] };
 const UNSETTLED = /unhealthy cluster|in sync with leader/;
 
-function ofSecondMember({ answers }: Scenario, field = "ID"): Call {
-  const id = answers["etcdserverpb.Cluster/MemberAdd"]!.member!.ID;
+function ofSecondMember({ responses }: Scenario, field = "ID"): Call {
+  const id = responses["etcdserverpb.Cluster/MemberAdd"]!.member!.ID;
   return { body: { [field]: id }, details: { member: BigInt(id).toString(16) }, tooEarly: UNSETTLED };
 }
 
-function asElected({ answers }: Scenario): Call {
-  return { body: { leader: answers["v3electionpb.Election/Campaign"]!.leader }, details: { name: "n" } };
+function asElected({ responses }: Scenario): Call {
+  return { body: { leader: responses["v3electionpb.Election/Campaign"]!.leader }, details: { name: "n" } };
 }
 
 /** One call of each operation, in the order in which they are made. A function first brings the cluster into the state that its call needs. */

@@ -14,7 +14,7 @@ import { MemberCluster } from "../../harness/member-cluster";
 import { certificatesFolder, Operator, ROOT_LOGIN } from "../../harness/operator";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { temporaryFolder } from "../../harness/temporary-directory";
-import { CALLERS, type Answer, type Target } from "./callers";
+import { CALLERS, type CallResponse, type Target } from "./callers";
 import { CALLS, type Call, type Scenario } from "./calls";
 
 const STEP_MS = 180_000;
@@ -69,7 +69,7 @@ describe.each(Object.entries(CALLERS))("with everything on, over %s", (protocol,
       admin: join(dataDir, "broker/admin.nkey"),
     };
     target = { cluster: members.name, address, natsUrl, certificates, secrets };
-    scenario = { members, operator, witnessUrl, answers: {} };
+    scenario = { members, operator, witnessUrl, responses: {} };
     for (const plan of members.plans) {
       const path = join(folder, `${plan.name}.audit`);
       auditLogs.push(path);
@@ -107,19 +107,19 @@ describe.each(Object.entries(CALLERS))("with everything on, over %s", (protocol,
     name: OperationName,
     { body = {}, isEndless, tooEarly }: Call,
     login: Record<string, string>,
-  ): Promise<Answer> {
+  ): Promise<CallResponse> {
     const outcome = await scenario.operator.until(`the cluster to be ready for ${name}`, async () => {
       traces.set(name, randomBytes(16).toString("hex"));
       const metadata = { ...login, traceparent: `00-${traces.get(name)}-${CALLERS_SPAN}-01` };
       try {
-        return { answer: await caller.call(target, { name, body, metadata, isEndless }) };
+        return { response: await caller.call(target, { name, body, metadata, isEndless }) };
       } catch (error) {
         if (tooEarly?.test(messageOf(error)) === true) throw error;
         return { error };
       }
     });
-    if (outcome.answer === undefined) throw outcome.error;
-    return outcome.answer;
+    if (outcome.response === undefined) throw outcome.error;
+    return outcome.response;
   }
 
   it.each(NAMES.filter((name) => caller.serves(name)))(
@@ -132,8 +132,8 @@ describe.each(Object.entries(CALLERS))("with everything on, over %s", (protocol,
       const call = typeof given === "function" ? await given(scenario) : given;
       // Each look at the spans decodes all exports.
       for (const kept of [collector.exports, collector.paths]) kept.length = 0;
-      const answer = await succeed(name, call, login);
-      scenario.answers[name] = answer;
+      const response = await succeed(name, call, login);
+      scenario.responses[name] = response;
       if (OPERATIONS[name].audit === "none") return expect(entriesOf(name)).toEqual([]);
 
       const operation = name.split("/")[1]!;
@@ -153,7 +153,7 @@ describe.each(Object.entries(CALLERS))("with everything on, over %s", (protocol,
           details: call.details,
           revision: WITHOUT_REVISION.includes(operation)
             ? undefined
-            : Number(answer.header?.revision) || undefined,
+            : Number(response.header?.revision) || undefined,
           outcome: "ok",
           trace: traces.get(name),
         },

@@ -86,12 +86,12 @@ describeWith(["chromium"], "a web page in the browser of somebody who can reach 
     await tab.page.goto(`${rebound(metrics)}/version`);
     expect(await fetched("/metrics")).toMatch(/^The host "other.example" of this request is unknown/);
     await tab.page.goto(`${rebound(plain)}/version`);
-    for (const answer of [
+    for (const response of [
       await fetched("/metrics"),
       await fetched("/v3/kv/range", { method: "POST", body: RANGE }),
       await fetched("/v3/kv/put", { method: "POST", body: putOf("replaced") }),
     ])
-      expect(answer).toMatch(/^The host "other.example" of this request is unknown/);
+      expect(response).toMatch(/^The host "other.example" of this request is unknown/);
     expect(await stored()).toBe("hidden");
   });
 

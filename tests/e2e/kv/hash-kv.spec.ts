@@ -39,12 +39,12 @@ describe("the hashes of three members", () => {
     for (const compacted of [undefined, revision - 40, revision - 3]) {
       if (compacted !== undefined) await client.compact({ revision: compacted, physical: true });
       for (let at = compacted ?? revision - 60; at <= revision; at += 7) {
-        const answers = await hashes(at);
-        const [first] = answers;
+        const responses = await hashes(at);
+        const [first] = responses;
         expect(Number(first?.compactRevision)).toBe(compacted ?? -1);
         expect(Number(first?.hashRevision)).toBe(at);
-        expect(new Set(answers.map(({ hash }) => hash)).size).toBe(1);
-        expect(new Set(answers.map((answer) => String(answer.header?.memberId))).size).toBe(3);
+        expect(new Set(responses.map(({ hash }) => hash)).size).toBe(1);
+        expect(new Set(responses.map((response) => String(response.header?.memberId))).size).toBe(3);
       }
     }
   }, 60_000);
@@ -54,8 +54,8 @@ describe("the hashes of three members", () => {
     const before = await client.call(etcdMethods.hashKv, {});
     await client.put({ key: Buffer.from("one more") });
     const after = await eventually("the put to be applied here", { withinMs: 5000 }, async () => {
-      const answer = await client.call(etcdMethods.hashKv, {});
-      return Number(answer.hashRevision) > Number(before.hashRevision) && answer;
+      const response = await client.call(etcdMethods.hashKv, {});
+      return Number(response.hashRevision) > Number(before.hashRevision) && response;
     });
     expect(after.hash).not.toBe(before.hash);
     for (const [revision, text] of [

@@ -144,8 +144,8 @@ describe("the HTTP API of a cluster", () => {
 
   it("answers many clients on persistent connections", async () => {
     const keys = Array.from({ length: 200 }, (_, at) => base64(`http/many/${at}`));
-    const answers = await Promise.all(keys.map((key) => http.post("/v3/kv/put", { key })));
-    const revisions = answers.map(({ json }) => (json as { header: Header }).header.revision);
+    const responses = await Promise.all(keys.map((key) => http.post("/v3/kv/put", { key })));
+    const revisions = responses.map(({ json }) => (json as { header: Header }).header.revision);
 
     expect(new Set(revisions).size).toBe(keys.length);
   });

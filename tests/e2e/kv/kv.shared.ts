@@ -124,9 +124,9 @@ describe("the key-value service of a cluster", () => {
         const key = bytes("survive/a");
         await etcdClient.put({ key, value: bytes("v") });
         const deleteFromHere = { requestDeleteRange: { key, rangeEnd: bytes("\x00") } };
-        const answer = etcdClient.txn({ success: [deleteFromHere, { requestPut: { key, ...options } }] });
+        const response = etcdClient.txn({ success: [deleteFromHere, { requestPut: { key, ...options } }] });
 
-        await answer.catch(() => undefined); // there is no response of etcd to compare with
+        await response.catch(() => undefined); // there is no response of etcd to compare with
         await expect(etcdClient.put({ key, value: bytes("alive") })).resolves.toBeDefined();
         const states = await settledMemberStates(cluster, 10_000);
         expect(new Set(states.map(({ effectHash }) => effectHash)).size).toBe(1);
@@ -189,24 +189,24 @@ describe("the key-value service of a cluster", () => {
         { errorCode: 11, errorText: /^etcdserver: mvcc: required revision is a future revision$/ },
       ],
     ])("refuses %s", async (_what, method, data, { errorCode, errorText }) => {
-      const answer = await caller.request(subject(method), { data });
+      const response = await caller.request(subject(method), { data });
 
-      expect(answer.errorCode).toBe(errorCode);
-      expect(answer.errorText).toMatch(errorText);
+      expect(response.errorCode).toBe(errorCode);
+      expect(response.errorText).toMatch(errorText);
     });
 
     it("refuses an unknown content type", async () => {
-      const answer = await caller.request(subject("put"), { data: bytes("<put/>"), contentType: "text/xml" });
+      const response = await caller.request(subject("put"), { data: bytes("<put/>"), contentType: "text/xml" });
 
-      expect(answer.errorCode).toBe(3);
-      expect(answer.errorText).toContain("text/xml");
+      expect(response.errorCode).toBe(3);
+      expect(response.errorText).toContain("text/xml");
     });
 
     it("reports an unknown method", async () => {
-      const answer = await caller.request(subject("nothing"), { data: bytes("") });
+      const response = await caller.request(subject("nothing"), { data: bytes("") });
 
-      expect(answer.errorCode).toBe(12);
-      expect(answer.errorText).toContain("kv.nothing");
+      expect(response.errorCode).toBe(12);
+      expect(response.errorText).toContain("kv.nothing");
     });
   });
 
@@ -254,7 +254,7 @@ describe("the key-value service of a cluster", () => {
       ["a number where bytes belong", { key: 7 }],
       ["an integer that is none", { key: base64("k"), lease: "seven" }],
     ])("refuses %s", async (_what, request) => {
-      const { errorCode, errorText } = (await caller.json(subject("put"), request)).answer;
+      const { errorCode, errorText } = (await caller.json(subject("put"), request)).response;
 
       expect(errorCode).toBe(3);
       expect(errorText).not.toBe("");

@@ -43,10 +43,10 @@ describe("answers above 64 MiB", () => {
   async function beside<T>(call: Promise<T>): Promise<T> {
     let isDone = false;
     const calledAt = performance.now();
-    let answerMs = 0;
+    let responseTimeoutMs = 0;
     const done = call.finally(() => {
       isDone = true;
-      answerMs = performance.now() - calledAt;
+      responseTimeoutMs = performance.now() - calledAt;
     });
     let slowestMs = 0;
     const puts = (async () => {
@@ -57,9 +57,9 @@ describe("answers above 64 MiB", () => {
         await delay(10);
       }
     })();
-    const [answer] = await Promise.all([done, puts]);
-    expect(slowestMs).toBeLessThan(Math.max(PUT_MS_MAX, answerMs / 2));
-    return answer;
+    const [response] = await Promise.all([done, puts]);
+    expect(slowestMs).toBeLessThan(Math.max(PUT_MS_MAX, responseTimeoutMs / 2));
+    return response;
   }
 
   function expectAll(kvs: readonly { readonly value?: Uint8Array | null }[]): void {

@@ -17,23 +17,23 @@ const LEADER = { key: b("z/7"), lease: 7 };
  */
 type Step = readonly [shown: string, path: string, request: object, answer: RegExp];
 
-const range = (fields: string, request: object, answer: RegExp): Step => [
+const range = (fields: string, request: object, response: RegExp): Step => [
   `RangeRequest ${fields}`,
   "kv/range",
   { ...ALL, ...request },
-  answer,
+  response,
 ];
-const compare = (fields: string, compared: object, answer = /succeeded:true/): Step => [
+const compare = (fields: string, compared: object, response = /succeeded:true/): Step => [
   `Compare ${fields}`,
   "kv/txn",
   { compare: [{ key: A, ...compared }] },
-  answer,
+  response,
 ];
-const operation = (field: string, request: object, answer: RegExp): Step => [
+const operation = (field: string, request: object, response: RegExp): Step => [
   `RequestOp ${field}`,
   "kv/txn",
   { success: [{ [field]: request }] },
-  answer,
+  response,
 ];
 
 /** They run in this order, in one store. */
@@ -281,9 +281,9 @@ describe("the fields of etcd's requests", () => {
     const wrong: string[] = [];
     for (const [shown, path, request, expected] of STEPS) {
       const body = JSON.stringify(request).replace(/\$(\w+)/g, (_, name: string) => known[name] ?? "");
-      const answer = plain((await http.post(`/v3/${path}`, body)).text);
-      const match = expected.exec(answer);
-      if (match === null) wrong.push(`${shown} at ${path}: ${answer}`);
+      const response = plain((await http.post(`/v3/${path}`, body)).text);
+      const match = expected.exec(response);
+      if (match === null) wrong.push(`${shown} at ${path}: ${response}`);
       Object.assign(known, match?.groups);
     }
     root = { authorization: known["token"]! };
@@ -332,14 +332,14 @@ describe("the fields of etcd's requests", () => {
     expect((await http.post("/v3/cluster/member/add", { peerURLs: ["http://127.0.0.1:1"] })).status).toBe(
       200,
     );
-    const isAnswered = async (path: string, request: object): Promise<boolean> =>
+    const hasResponse = async (path: string, request: object): Promise<boolean> =>
       (await http.post(`/v3/${path}`, request, { "Grpc-Timeout": "1S" })).status === 200;
-    const answers = await Promise.all([
-      isAnswered("kv/range", { key: A, serializable: true }),
-      isAnswered("kv/range", { key: A }),
-      isAnswered("cluster/member/list", {}),
-      isAnswered("cluster/member/list", { linearizable: true }),
+    const responses = await Promise.all([
+      hasResponse("kv/range", { key: A, serializable: true }),
+      hasResponse("kv/range", { key: A }),
+      hasResponse("cluster/member/list", {}),
+      hasResponse("cluster/member/list", { linearizable: true }),
     ]);
-    expect(answers).toEqual([true, false, true, false]);
+    expect(responses).toEqual([true, false, true, false]);
   }, 60_000);
 });

@@ -136,14 +136,14 @@ describe("the leases of a cluster", () => {
     const gone = await caller.json(subject("keepalive"), { ID: "4711" });
     expect(gone.body).not.toHaveProperty("TTL");
     const again = await caller.json(subject("revoke"), { ID: "4711" });
-    expect(again.answer).toMatchObject({ errorCode: 5, errorText: "etcdserver: requested lease not found" });
+    expect(again.response).toMatchObject({ errorCode: 5, errorText: "etcdserver: requested lease not found" });
   });
 
   it("are renewed in large numbers over one gRPC stream", async () => {
     const ids = Array.from({ length: 200 }, (_, at) => 1_000_000 + at);
     await Promise.all(ids.map((ID) => etcdClient.leaseGrant({ TTL: 60, ID })));
-    const answers = await etcdClient.leaseKeepAlive([...ids, 999].map((ID) => ({ ID })));
-    expect(answers.map(({ ID, TTL }) => [Number(ID), Number(TTL)])).toEqual([
+    const responses = await etcdClient.leaseKeepAlive([...ids, 999].map((ID) => ({ ID })));
+    expect(responses.map(({ ID, TTL }) => [Number(ID), Number(TTL)])).toEqual([
       ...ids.map((id) => [id, 60]),
       [999, 0],
     ]);

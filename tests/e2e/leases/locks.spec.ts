@@ -130,8 +130,8 @@ describe("locks and elections on a cluster of real processes", () => {
     const shown = await nats.json(subject("election.leader"), { name });
     expect(shown.body).toMatchObject({ kv: { value: base64("still me") } });
     await nats.json(subject("election.resign"), { leader });
-    const { answer } = await nats.json(subject("election.leader"), { name });
-    expect(answer).toMatchObject({ errorCode: 2, errorText: "election: no leader" });
+    const { response } = await nats.json(subject("election.leader"), { name });
+    expect(response).toMatchObject({ errorCode: 2, errorText: "election: no leader" });
   }, 60_000);
 
   it("removes the waiting clients of a stopping gateway, and sends them to another one", async () => {

@@ -7,17 +7,17 @@ const WAIT = { withinMs: 60_000, everyMs: 200 };
 const KEY = { key: "aw==" };
 const VALUE = "dg==";
 
-interface Answer {
+interface JsonResponse {
   readonly member: { readonly ID: string };
   readonly members: readonly unknown[];
   readonly kvs: readonly { readonly value: string }[];
 }
 
-async function post(cluster: MemberCluster, name: string, path: string, body: object): Promise<Answer> {
+async function post(cluster: MemberCluster, name: string, path: string, body: object): Promise<JsonResponse> {
   const url = `http://${cluster.planOf(name).address}/v3/${path}`;
   const response = await fetch(url, { method: "POST", body: JSON.stringify(body) });
   if (!response.ok) throw new Error(`${path}: ${await response.text()}`);
-  return (await response.json()) as Answer;
+  return (await response.json()) as JsonResponse;
 }
 
 async function writeAt(cluster: MemberCluster, name: string, key = KEY): Promise<void> {

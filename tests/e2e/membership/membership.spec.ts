@@ -6,11 +6,11 @@ import type { MembershipChange } from "@quorate/state-machine";
 import {
   decodeMembershipResult,
   decodeNodeStatus,
-  decodeNodeAnswer,
+  decodeNodeResponse,
   encodeMembershipOrder,
   Subjects,
   type MembershipChangeRequest,
-  type NodeAnswer,
+  type NodeResponse,
   type NodeMember,
   type NodeStatus,
 } from "@quorate/wire";
@@ -67,8 +67,8 @@ describe("the membership of a running cluster", () => {
       "the learner to be promoted",
       { withinMs: 20_000, everyMs: 200 },
       async () => {
-        const answer = await order({ kind: "change", request: request({ kind: "promote", id: JOINER }) });
-        return membersIn(answer);
+        const response = await order({ kind: "change", request: request({ kind: "promote", id: JOINER }) });
+        return membersIn(response);
       },
     );
     expect(members).toContainEqual(expect.objectContaining({ id: JOINER, role: "voter" }));
@@ -120,11 +120,11 @@ describe("the membership of a running cluster", () => {
 
   it("refuses to add a removed member under the same id", async () => {
     const member = { id: JOINER, name: "", peerUrls: ["nats://n5"], clientUrls: [] };
-    const answer = await order({
+    const response = await order({
       kind: "change",
       request: request({ kind: "add", member, role: "learner", learnersMax: 1 }),
     });
-    expect(answer).toMatchObject({ results: [{ ok: false, failure: { code: "member-not-found" } }] });
+    expect(response).toMatchObject({ results: [{ ok: false, failure: { code: "member-not-found" } }] });
   }, 30_000);
 
   it("lets a leader remove itself", async () => {
@@ -184,26 +184,26 @@ describe("the membership of a running cluster", () => {
   }
 
   /** The response of the present leader. */
-  async function order(order: MembershipChangeRequest["order"]): Promise<NodeAnswer> {
+  async function order(order: MembershipChangeRequest["order"]): Promise<NodeResponse> {
     return eventually("the leader to answer", { withinMs: 15_000, everyMs: 100 }, async () => {
       const { leader } = await statusOf(idOf("n1"));
       if (leader === undefined) return undefined;
       const data = encodeMembershipOrder({ order, skipHealthCheck: false });
-      const { data: answered } = await caller.request(subject(leader, "membership"), { data }, 10_000);
-      const answer = decodeNodeAnswer(answered);
-      return answer.kind === "refused" ? undefined : answer;
+      const { data: responded } = await caller.request(subject(leader, "membership"), { data }, 10_000);
+      const response = decodeNodeResponse(responded);
+      return response.kind === "refused" ? undefined : response;
     });
   }
 
   async function changed(change: MembershipChange): Promise<readonly NodeMember[]> {
-    const answer = await order({ kind: "change", request: request(change) });
-    const members = membersIn(answer);
-    if (members === undefined) throw new Error(`refused: ${JSON.stringify(answer)}`);
+    const response = await order({ kind: "change", request: request(change) });
+    const members = membersIn(response);
+    if (members === undefined) throw new Error(`refused: ${JSON.stringify(response)}`);
     return members;
   }
 
-  function membersIn(answer: NodeAnswer): readonly NodeMember[] | undefined {
-    const [result] = answer.kind === "results" ? answer.results : [];
+  function membersIn(response: NodeResponse): readonly NodeMember[] | undefined {
+    const [result] = response.kind === "results" ? response.results : [];
     return result?.ok === true ? decodeMembershipResult(result.bytes).members : undefined;
   }
 });

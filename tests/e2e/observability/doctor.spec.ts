@@ -33,9 +33,9 @@ describe("the health of a cluster", () => {
     ).text();
   const until = (what: string, ask: () => Promise<string>, wanted: string | RegExp): Promise<string> =>
     eventually(what, WAIT, async () => {
-      const answer = await ask();
-      expect(answer).toMatch(wanted);
-      return answer;
+      const response = await ask();
+      expect(response).toMatch(wanted);
+      return response;
     });
   /** Starts the machine of m3 with an empty disk, and without its initial members. */
   const reinstall = async (...flags: readonly string[]): Promise<void> => {

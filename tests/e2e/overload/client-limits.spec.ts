@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { request, type IncomingMessage } from "node:http";
 import { text } from "node:stream/consumers";
-import { HttpCaller, type HttpAnswer } from "../../harness/http-caller";
+import { HttpCaller, type HttpResponse } from "../../harness/http-caller";
 import { MemberCluster } from "../../harness/member-cluster";
 
 const RATE = 50;
@@ -31,7 +31,7 @@ describe("a member with limits for users", () => {
     await members?.[Symbol.asyncDispose]();
   });
 
-  function login(name: string, password: string): Promise<HttpAnswer> {
+  function login(name: string, password: string): Promise<HttpResponse> {
     return http.post("/v3/auth/authenticate", { name, password });
   }
 
@@ -71,14 +71,14 @@ describe("a member with limits for users", () => {
 
   it("refuses the requests of a user above the rate, and renews leases on", async () => {
     const { token } = (await login("root", "root")).json as { readonly token: string };
-    const post = (path: string, body: object): Promise<HttpAnswer> =>
+    const post = (path: string, body: object): Promise<HttpResponse> =>
       http.post(`/v3/${path}`, body, { Authorization: token });
     const { ID } = (await post("lease/grant", { TTL: 100 })).json as { readonly ID: string };
     const put = { key: base64("k") };
-    let refused: HttpAnswer | undefined;
+    let refused: HttpResponse | undefined;
     while (refused === undefined) {
-      const answers = await Promise.all(Array.from({ length: 2 * RATE }, () => post("kv/put", put)));
-      refused = answers.find(({ status }) => status === 429);
+      const responses = await Promise.all(Array.from({ length: 2 * RATE }, () => post("kv/put", put)));
+      refused = responses.find(({ status }) => status === 429);
     }
     expect([refused.text, refused.headers.get("retry-after")]).toEqual([
       expect.stringMatching(TOO_MANY),

@@ -63,9 +63,9 @@ describe("a member that one client floods", () => {
   it.each(FLOOD_WAYS)("with requests over %s serves another client", async (way) => {
     const { address, natsUrl } = members.planOf("m1");
     let isOver = false;
-    const answers = flood({ way, address, natsUrl, cluster: members.name, callers: CALLERS }, () => isOver);
+    const responses = flood({ way, address, natsUrl, cluster: members.name, callers: CALLERS }, () => isOver);
     await makesProgress();
     isOver = true;
-    expect(await answers).toBeGreaterThan(CALLERS);
+    expect(await responses).toBeGreaterThan(CALLERS);
   });
 });

@@ -48,17 +48,17 @@ describe("a member with little memory", () => {
       });
     await once(socket, "data");
     socket.write('CONNECT {"verbose":false,"headers":true}\r\nSUB _INBOX.a.* 1\r\n');
-    const answer = () =>
+    const respond = () =>
       eventually("an answer", { withinMs: 60_000 }, () => /H?MSG _INBOX\.a\.1 .*\r\n$/s.exec(received)?.[0]);
-    return { socket, answer };
+    return { socket, respond };
   }
 
   it("serves on after requests whose reply subjects the broker would deny", async () => {
-    const { socket, answer } = await natsClient();
+    const { socket, respond } = await natsClient();
     for (const subject of [`quorate.${cluster.name}.cluster.memberlist`, "$SRV.PING"])
       for (const reply of ["_INBOX.app..x", "_INBOX.", "elsewhere", "_INBOX.a.1"])
         socket.write(`PUB ${subject} ${reply} 0\r\n\r\n`);
-    await answer();
+    await respond();
     socket.destroy();
     await client.put({ key: bytes("k") });
     expect(cluster.logOf("m1")).not.toContain("ending");
@@ -86,11 +86,11 @@ describe("a member with little memory", () => {
 
   it("refuses a transaction of a million compares before it has built them", async () => {
     const refusal = "etcdserver: too many operations in txn request";
-    const answer = await new HttpCaller(address()).post(
+    const response = await new HttpCaller(address()).post(
       "/v3/kv/txn",
       `{"compare":[${"{},".repeat(1_300_000)}{}]}`,
     );
-    expect([answer.status, answer.text]).toEqual([400, expect.stringContaining(refusal)]);
+    expect([response.status, response.text]).toEqual([400, expect.stringContaining(refusal)]);
     const compares = Buffer.alloc(2_000_000, Buffer.of(0x0a, 0));
     await expect(client.callWithBytes("/etcdserverpb.KV/Txn", compares)).rejects.toThrow(refusal);
   });
@@ -109,15 +109,15 @@ describe("a member with little memory", () => {
     await Promise.all(sent);
     await client.put({ key: bytes("bystander") });
     for (const { socket } of clients) socket.write("\r\n");
-    const answers = await Promise.all(clients.map(({ answer }) => answer()));
+    const responses = await Promise.all(clients.map(({ respond }) => respond()));
     for (const { socket } of clients) socket.destroy();
-    const refusals = answers.filter((answer) => answer.startsWith("HMSG"));
+    const refusals = responses.filter((response) => response.startsWith("HMSG"));
     expect(refusals.filter((refusal) => !refusal.includes("too many requests"))).toEqual([]);
     expect(refusals.length).toBeLessThan(300);
   }, 120_000);
 
   it("refuses requests in parts whose rest doesn't come, before they fill its memory", async () => {
-    const { socket, answer } = await natsClient();
+    const { socket, respond } = await natsClient();
     const part = Buffer.alloc(512 * 1024, 1);
     for (let number = 0; number < 480; number += 1) {
       const headers = `NATS/1.0\r\nQuorate-Fragment: a-${number} 0 2 ${part.length + 1} 0\r\n\r\n`;
@@ -126,7 +126,7 @@ describe("a member with little memory", () => {
       socket.write(part);
       if (!socket.write("\r\n")) await once(socket, "drain");
     }
-    expect(await answer()).toContain("etcdserver: too many requests");
+    expect(await respond()).toContain("etcdserver: too many requests");
     socket.destroy();
     await client.range({ key: bytes("k") });
   }, 90_000);

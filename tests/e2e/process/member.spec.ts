@@ -49,8 +49,8 @@ describe("members that are a process each, with a broker of their own", () => {
   }
 
   async function list(via: string): Promise<Listed[]> {
-    const answer = await client(via).memberList();
-    return answer.members.map(({ ID, name, peerURLs, clientURLs }) => ({
+    const response = await client(via).memberList();
+    return response.members.map(({ ID, name, peerURLs, clientURLs }) => ({
       id: BigInt(`${ID ?? 0}`),
       name: name ?? "",
       peerUrls: peerURLs ?? [],

@@ -111,8 +111,8 @@ whereEtcdIsInstalled("a takeover", () => {
       etcd.start("m1");
       await etcdctl(members, "put", "a", "1");
       const v2 = async (method: string, path: string) => {
-        const answer = await fetch(`http://${members.planOf("m1").address}/v2/keys${path}`, { method });
-        return ((await answer.json()) as { node?: { key: string; modifiedIndex: number } }).node;
+        const response = await fetch(`http://${members.planOf("m1").address}/v2/keys${path}`, { method });
+        return ((await response.json()) as { node?: { key: string; modifiedIndex: number } }).node;
       };
       for (const path of [
         "/expired?value=1&ttl=1",

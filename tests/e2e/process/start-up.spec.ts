@@ -190,16 +190,16 @@ describe("a process that cannot start", () => {
     const process = start(changed(cluster.process("n1").command, { "data-dir": copy }));
     let ended = false;
     void process.finally(() => (ended = true));
-    const answers: unknown[] = [];
+    const responses: unknown[] = [];
     while (!ended) {
-      const answer = await client.range(everything, 500).catch(() => undefined);
-      if (answer !== undefined) answers.push(answer.kvs[0]?.value);
+      const response = await client.range(everything, 500).catch(() => undefined);
+      if (response !== undefined) responses.push(response.kvs[0]?.value);
     }
     client.close();
     await cluster.tell("start", "n1");
 
     expect(tables).not.toEqual([]);
-    expect(answers).toEqual(answers.map(() => expected?.value));
+    expect(responses).toEqual(responses.map(() => expected?.value));
     const { exitCode: code, stdout, stderr } = await process;
     expect({ code, output: stdout + stderr }).toEqual({
       code: expect.any(Number) as number, // a number, so the process was not ended by the timeout

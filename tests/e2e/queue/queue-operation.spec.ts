@@ -61,8 +61,8 @@ describe("a queue in operation", () => {
     for (const [state, count] of Object.entries({ waiting: 1, delayed: 1, running: 0, dead: 1 }))
       expect(metrics).toContain(`quorate_queue_jobs{queue="shop/mails",state="${state}"} ${count}\n`);
     const problems = async (): Promise<string[]> => {
-      const answer = await fetch(`http://${address}/v3/inspection/overview`, { method: "POST", body: "{}" });
-      const overview = JSON.parse(((await answer.json()) as { json: string }).json) as Overview;
+      const response = await fetch(`http://${address}/v3/inspection/overview`, { method: "POST", body: "{}" });
+      const overview = JSON.parse(((await response.json()) as { json: string }).json) as Overview;
       return problemsOf(overview).flatMap(({ subject, text }) => (subject === "queue" ? text : []));
     };
     expect(await problems()).toEqual(["shop/mails has 1 dead job"]);

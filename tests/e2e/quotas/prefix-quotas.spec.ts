@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
-import { HttpCaller, type HttpAnswer } from "../../harness/http-caller";
+import { HttpCaller, type HttpResponse } from "../../harness/http-caller";
 import { MemberCluster } from "../../harness/member-cluster";
 import { NatsCaller } from "../../harness/nats-caller";
 import { temporaryFolder } from "../../harness/temporary-directory";
@@ -23,9 +23,9 @@ describe("the quotas of prefixes", () => {
     cluster.start("m1", "--audit-log", auditLog);
     await cluster.leader();
   };
-  const set = (prefix: string, limits: object): Promise<HttpAnswer> =>
+  const set = (prefix: string, limits: object): Promise<HttpResponse> =>
     http.post("/v3/quota/set", { prefix: base64(prefix), limits });
-  const put = (key: string, value = ""): Promise<HttpAnswer> =>
+  const put = (key: string, value = ""): Promise<HttpResponse> =>
     http.post("/v3/kv/put", { key: base64(key), value: base64(value) });
 
   beforeAll(async () => {
@@ -55,8 +55,8 @@ describe("the quotas of prefixes", () => {
       'quorate: quota exceeded: prefix "/\\xc3\\xa4/" has a limit of 10 bytes and uses 5; the request would add 6. Delete keys, or raise the quota';
     const key = "/\u00e4/22";
     expect(await put(key)).toMatchObject({ status: 429, json: { code: 8, message: text } });
-    const { answer } = await nats.json(`quorate.${cluster.name}.kv.put`, { key: base64(key) });
-    expect(answer).toMatchObject({ errorCode: 8, errorText: text });
+    const { response } = await nats.json(`quorate.${cluster.name}.kv.put`, { key: base64(key) });
+    expect(response).toMatchObject({ errorCode: 8, errorText: text });
     const grpc = new EtcdClient({ address });
     owned.defer(() => grpc.close());
     await expect(grpc.call(etcdMethods.put, { key: Buffer.from(key) })).rejects.toMatchObject({
@@ -95,8 +95,8 @@ describe("the quotas of prefixes", () => {
     await cluster.kill("m1");
     await start();
     const list = await eventually("the keys to be counted", WITHIN, async () => {
-      const answer = await http.post("/v3/quota/list", { prefix: base64("/big") });
-      return answer.status === 200 && !answer.text.includes("counting") && answer;
+      const response = await http.post("/v3/quota/list", { prefix: base64("/big") });
+      return response.status === 200 && !response.text.includes("counting") && response;
     });
     expect(list.json).toMatchObject({ quotas: [{ use: { keys: "9000", bytes: "99000" } }] });
     expect((await put("/big/more")).text).toContain("has a limit of 9000 keys and uses 9000");
@@ -104,7 +104,7 @@ describe("the quotas of prefixes", () => {
 
   it("refuses a loop that rewrites one key, until the mode space has compacted its history", async () => {
     await set("/loop/", { history_bytes: 1000 });
-    const rewrite = (): Promise<HttpAnswer> => put("/loop/key", "v".repeat(1000));
+    const rewrite = (): Promise<HttpResponse> => put("/loop/key", "v".repeat(1000));
     await eventually("a refusal", WITHIN, async () => (await rewrite()).text.includes("bytes of history"));
     expect((await put("/other")).status).toBe(200);
     await eventually("room", WITHIN, async () => (await rewrite()).status === 200);

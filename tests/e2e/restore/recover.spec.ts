@@ -21,7 +21,7 @@ function quorate(...words: readonly string[]): Promise<Finished> {
   return run(nodeExecutable, [serviceMain("quorate"), ...words], { timeoutMs: 60_000 });
 }
 
-interface Answer {
+interface JsonResponse {
   readonly header?: { readonly revision: string; readonly cluster_id: string };
   readonly kvs?: readonly unknown[];
   readonly members?: readonly {
@@ -39,14 +39,14 @@ async function ask(
   path: string,
   body: object,
   token = "",
-): Promise<Answer> {
+): Promise<JsonResponse> {
   const response = await fetch(`http://${cluster.planOf(name).address}/v3/${path}`, {
     method: "POST",
     body: JSON.stringify(body),
     headers: { Authorization: token },
     signal: AbortSignal.timeout(15_000),
   });
-  return (await response.json()) as Answer;
+  return (await response.json()) as JsonResponse;
 }
 
 const KEY = { key: btoa("kept") };
@@ -176,8 +176,8 @@ describe("quorate recover", () => {
       expect(await recover("--yes")).toMatchObject({ exitCode: 0 });
       cluster.start("m1");
       const { header } = await eventually("the backed-up key", WITHIN, async () => {
-        const answer = await ask(cluster, "m1", "kv/range", KEY);
-        return answer.kvs !== undefined && answer;
+        const response = await ask(cluster, "m1", "kv/range", KEY);
+        return response.kvs !== undefined && response;
       });
       expect(Number(header!.revision)).toBeGreaterThan(1000 * BUMP);
 
@@ -225,8 +225,8 @@ describe("quorate recover", () => {
 
       cluster.start("m1");
       const { header } = await eventually("m2 to have the key", WITHIN, async () => {
-        const answer = await ask(cluster, "m2", "kv/range", KEY);
-        return answer.kvs && answer;
+        const response = await ask(cluster, "m2", "kv/range", KEY);
+        return response.kvs && response;
       });
       expect(Number(header?.revision)).toBeGreaterThan(BUMP);
     },
@@ -333,7 +333,7 @@ describe("quorate recover", () => {
         "--data-dir",
         cluster.planOf("m1").dataDir,
       ];
-      const answer = async (text: string, meanwhile?: () => Promise<unknown>) => {
+      const respond = async (text: string, meanwhile?: () => Promise<unknown>) => {
         await using terminal = inTerminal(words);
         await terminal.untilPrinted("Recover the cluster? Type yes: ");
         await meanwhile?.();
@@ -351,16 +351,16 @@ describe("quorate recover", () => {
       const formerId = await clusterId();
       await Promise.all([cluster.kill("m2"), cluster.kill("m3")]);
 
-      expect(await answer("no")).toEqual({
+      expect(await respond("no")).toEqual({
         exitCode: 1,
         last: expect.stringContaining("Nothing was changed."),
       });
-      const late = await answer("yes", () => (cluster.start("m2"), clusterId()));
+      const late = await respond("yes", () => (cluster.start("m2"), clusterId()));
       expect(late).toEqual({ exitCode: 1, last: expect.stringContaining("The cluster lives") });
       expect(await clusterId()).toBe(formerId);
 
       await cluster.kill("m2");
-      expect(await answer("yes")).toEqual({ exitCode: 0, last: expect.stringContaining("Recovered: m1") });
+      expect(await respond("yes")).toEqual({ exitCode: 0, last: expect.stringContaining("Recovered: m1") });
       expect(await clusterId()).not.toBe(formerId);
     },
     240_000,

@@ -50,7 +50,7 @@ async function backUp(
   using source = new StateChunks(
     {
       ...{ member, transfer: randomInt(2 ** 40), since: parent?.revision ?? 0 },
-      ...{ bytesPerSecondMax: 64 * MIB, windowChunks: 8, answerMs: 1000, giveUpMs: 10_000 },
+      ...{ bytesPerSecondMax: 64 * MIB, windowChunks: 8, retryAfterMs: 1000, giveUpMs: 10_000 },
     },
     { transport, subjects: new Subjects(parseClusterName(cluster.name)), clock: systemClock },
   );

@@ -99,8 +99,8 @@ export class RoundLoads {
   }
 
   /** Waits until each recorded load has `count` more responses. */
-  async untilAnswered(count: number, withinMs: number): Promise<void> {
-    await Promise.all(this.#mixes.map(({ load }) => load.untilAnswered(count, withinMs)));
+  async waitForSuccesses(count: number, withinMs: number): Promise<void> {
+    await Promise.all(this.#mixes.map(({ load }) => load.waitForSuccesses(count, withinMs)));
   }
 
   /** Replaces loads that are long enough by new ones. No fault may be active. */

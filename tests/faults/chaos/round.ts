@@ -135,9 +135,9 @@ export async function judgeRound<Name>(
   let faultCounts: ReadonlyMap<Name, number> = new Map();
   let whyNotChecked: string | undefined;
   try {
-    await loads.untilAnswered(FAULT_FREE_OPERATIONS, FAULT_FREE_WITHIN_MS);
+    await loads.waitForSuccesses(FAULT_FREE_OPERATIONS, FAULT_FREE_WITHIN_MS);
     faultCounts = await subject.play({ history, loads, note: record });
-    await loads.untilAnswered(FAULT_FREE_OPERATIONS, FAULT_FREE_WITHIN_MS);
+    await loads.waitForSuccesses(FAULT_FREE_OPERATIONS, FAULT_FREE_WITHIN_MS);
     record("everything is whole: comes to rest");
     await loads.stop();
     run = await history.collected();

@@ -60,7 +60,7 @@ async function play(seed: number, network: TestNetwork, cluster: KeptMembers, { 
     note("healed");
     await cluster.untilWhole(WITHIN_MS);
     await loads.renew();
-    await loads.untilAnswered(20, WITHIN_MS);
+    await loads.waitForSuccesses(20, WITHIN_MS);
   }
   return new Map(Object.keys(FAULTS).map((name) => [name, 1]));
 }

@@ -147,7 +147,7 @@ async function play(
     note("healed");
     await untilProtected(cluster);
     await loads.renew();
-    await loads.untilAnswered(20, WITHIN_MS);
+    await loads.waitForSuccesses(20, WITHIN_MS);
   }
   return new Map(Object.keys(FAULTS).map((name) => [name, 1]));
 }

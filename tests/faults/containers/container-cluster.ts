@@ -153,9 +153,9 @@ export class ContainerCluster implements AddressedCluster, AsyncDisposable {
     let turn = 0;
     try {
       const done = await eventually(what, { withinMs: WHOLE_WITHIN_MS, everyMs: 100 }, async () => ({
-        answer: await order(clients[(turn += 1) % clients.length]!),
+        response: await order(clients[(turn += 1) % clients.length]!),
       }));
-      return done.answer;
+      return done.response;
     } finally {
       for (const client of clients) client.close();
     }

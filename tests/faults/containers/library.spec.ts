@@ -8,7 +8,7 @@ import { QUORATE_IMAGE } from "./images";
 const START_MS = 120_000;
 const WITHIN_MS = 30_000;
 /** Long enough for a member that can answer. */
-const ANSWER_MS = 2000;
+const RESPONSE_TIMEOUT_MS = 2000;
 
 // Goal: users of @quorate/testcontainers can test against failures that are real. Method: each failure must silence its
 // member, and the others must serve.
@@ -28,7 +28,7 @@ const ANSWER_MS = 2000;
       const former = await store[failure]();
       expect(await store.getLeader()).not.toBe(former);
       // A write right after the failure may end without a response.
-      const put = () => store.getClient().put("last", failure, { timeoutMs: ANSWER_MS });
+      const put = () => store.getClient().put("last", failure, { timeoutMs: RESPONSE_TIMEOUT_MS });
       await eventually("a write", { withinMs: WITHIN_MS }, put);
       await expect(readAt(former)).rejects.toThrow();
 
@@ -64,12 +64,12 @@ const ANSWER_MS = 2000;
   /** Reads over the gateway of a member. @throws {Error} It doesn't answer, or can't serve. */
   async function readAt(member: string): Promise<string> {
     const endpoint = store.getClientEndpoints()[store.getMembers().indexOf(member)]!;
-    const answer = await fetch(`${endpoint}/v3/kv/range`, {
+    const response = await fetch(`${endpoint}/v3/kv/range`, {
       method: "POST",
       body: JSON.stringify({ key: Buffer.from("last").toString("base64") }),
-      signal: AbortSignal.timeout(ANSWER_MS),
+      signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS),
     });
-    if (!answer.ok) throw new Error(await answer.text());
-    return answer.text();
+    if (!response.ok) throw new Error(await response.text());
+    return response.text();
   }
 });

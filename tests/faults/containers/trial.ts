@@ -25,7 +25,7 @@ export interface TrialOptions {
 /** The shortest time for a fault. */
 const FAULT_MS = 4000;
 /** Calls to wait for after each step, and during faults that must not stop the cluster. */
-const ANSWERED_AFTER_EACH = 15;
+const RESPONDED_AFTER_EACH = 15;
 const WITHIN_MS = 45_000;
 const SETTLED_WITHIN_MS = 60_000;
 const INSIDE = {
@@ -76,7 +76,7 @@ export class Trial implements AsyncDisposable {
       const began = performance.now();
       let dropped = 0;
       try {
-        if (fault.meanwhile === "served") await this.#untilAnswered(what, began);
+        if (fault.meanwhile === "served") await this.#untilResponded(what, began);
         await pause(Math.max(0, began + FAULT_MS - performance.now()));
         if (fault.meanwhile === "stalled") this.#expectNoneSince(what, began);
       } finally {
@@ -93,7 +93,7 @@ export class Trial implements AsyncDisposable {
     return this.#step(async () => {
       const began = performance.now();
       await act();
-      await this.#untilAnswered(what, began);
+      await this.#untilResponded(what, began);
       return what;
     });
   }
@@ -152,7 +152,7 @@ export class Trial implements AsyncDisposable {
       const mended = performance.now();
       await this.cluster.untilWhole();
       const whole = performance.now();
-      await this.#untilAnswered(`everything is whole after: ${what}`, whole);
+      await this.#untilResponded(`everything is whole after: ${what}`, whole);
       await this.loads.renew();
       this.#undergone += 1;
       const during = this.#operations.filter(({ calledAt }) => calledAt >= from);
@@ -178,17 +178,17 @@ export class Trial implements AsyncDisposable {
     }
   }
 
-  #untilAnswered(while_: string, since: number): Promise<unknown> {
+  #untilResponded(while_: string, since: number): Promise<unknown> {
     return eventually(`answers while ${while_}`, { withinMs: WITHIN_MS }, () => {
-      const answered = this.#operations.filter((one) => isOk(one) && one.calledAt >= since);
-      return answered.length >= ANSWERED_AFTER_EACH;
+      const responded = this.#operations.filter((one) => isOk(one) && one.calledAt >= since);
+      return responded.length >= RESPONDED_AFTER_EACH;
     });
   }
 
   #expectNoneSince(what: string, since: number): void {
-    const answered = this.#operations.filter((one) => isOk(one) && one.calledAt >= since);
-    if (answered.length > 0)
-      throw new Error(`${answered.length} calls were answered while ${what}: ${JSON.stringify(answered[0])}`);
+    const responded = this.#operations.filter((one) => isOk(one) && one.calledAt >= since);
+    if (responded.length > 0)
+      throw new Error(`${responded.length} calls were answered while ${what}: ${JSON.stringify(responded[0])}`);
   }
 
   get #operations(): readonly Operation[] {

@@ -29,9 +29,9 @@ describeWithPreloading("a wall clock that is set", () => {
     });
     const lines = createInterface({ input: child.stdout });
     const read = async (): Promise<{ readonly aheadMs: number; readonly monotonic: number }> => {
-      const answered = once(lines, "line");
+      const responded = once(lines, "line");
       child.stdin.write("\n");
-      const [line] = (await answered) as [string];
+      const [line] = (await responded) as [string];
       const { wall, monotonic } = JSON.parse(line) as { readonly wall: number; readonly monotonic: number };
       return { aheadMs: wall - Date.now(), monotonic };
     };

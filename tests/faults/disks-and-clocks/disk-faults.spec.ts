@@ -285,7 +285,7 @@ function useDisks() {
 /** A process that runs `writer.ts`. */
 class Writer implements AsyncDisposable {
   readonly #child: ChildProcess;
-  readonly #answers: AsyncIterator<string>;
+  readonly #responses: AsyncIterator<string>;
 
   constructor(root: string, disk: string) {
     const program = join(repositoryRoot, "tests/dist/faults/disks-and-clocks/writer.js");
@@ -294,13 +294,13 @@ class Writer implements AsyncDisposable {
       env: { ...inheritedEnvironment(), ...diskFaultsEnvironment(root) },
     });
     const lines: Interface = createInterface({ input: this.#child.stdout! });
-    this.#answers = lines[Symbol.asyncIterator]();
+    this.#responses = lines[Symbol.asyncIterator]();
   }
 
-  async does(step: Step, answer = "ok"): Promise<void> {
+  async does(step: Step, response = "ok"): Promise<void> {
     this.#child.stdin!.write(`${JSON.stringify(step)}\n`);
-    const { value } = await this.#answers.next();
-    expect({ step, answer: value as string }).toEqual({ step, answer });
+    const { value } = await this.#responses.next();
+    expect({ step, answer: value as string }).toEqual({ step, answer: response });
   }
 
   dies(): Promise<void> {

@@ -30,8 +30,8 @@ export async function relayStorage(host: Host, endpoint: string): Promise<Storag
     );
     client.once("close", () => storage.destroy()).pipe(storage);
     // The server may close the connection while its last response is still held back.
-    const delayed = async function* (answers: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
-      for await (const data of answers) yield await pause(relay.delayMs, data);
+    const delayed = async function* (responses: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
+      for await (const data of responses) yield await pause(relay.delayMs, data);
     };
     pipeline(storage, delayed, client, () => undefined);
   });

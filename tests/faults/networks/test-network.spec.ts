@@ -16,8 +16,8 @@ describeWithNetwork("the links between sites", () => {
         await network.addHost(`at-${site}`, `${ip}/${prefix}`, site);
       const ping = async (ip: string, flags = "-c 1 -w 30"): Promise<string> =>
         (await host.run("ping", "-nq", ...flags.split(" "), ip)).stdout;
-      const answered = /, [1-9]\d* received/;
-      expect(await ping(ips.b)).toMatch(answered);
+      const responded = /, [1-9]\d* received/;
+      expect(await ping(ips.b)).toMatch(responded);
 
       // Only lower limits, which a busy machine can't break.
       const [, shortestMs] = /mdev = ([\d.]+)/.exec(await ping(ips.b, "-c 20 -i 0.05 -w 30 -s 1000"))!;
@@ -28,9 +28,9 @@ describeWithNetwork("the links between sites", () => {
       expect(await ping(ips.b, "-c 100 -i 0.01")).toMatch(/, [1-8]\d received/);
       await network.cut("a", "b");
       expect(await ping(ips.b, "-c 20 -i 0.01 -W 1")).toContain(", 0 received");
-      for (const ip of [ips.a, ips.c]) expect(await ping(ip)).toMatch(answered);
+      for (const ip of [ips.a, ips.c]) expect(await ping(ip)).toMatch(responded);
       await network.heal();
-      expect(await ping(ips.b)).toMatch(answered);
+      expect(await ping(ips.b)).toMatch(responded);
     },
     120_000,
   );

@@ -22,7 +22,7 @@ export class Container implements AsyncDisposable {
   }
 
   /** Repeats a command until it succeeds. */
-  async untilAnswers(...command: readonly string[]): Promise<void> {
+  async untilResponses(...command: readonly string[]): Promise<void> {
     await eventually(`${command[0]} to succeed`, { withinMs: WITHIN_MS, everyMs: 100 }, async () => {
       await this.run(...command);
       return true;

@@ -33,7 +33,7 @@ settings backup-agent-a1 "TARGET=/var/lib/quorate-backups CONTINUOUS=true"`;
       const file = await releaseFile(/amd64\.deb$/);
       await using image = await debianImage();
       await using machine = await startSystemd(image.tag, file);
-      await machine.untilAnswers("systemctl", "is-system-running", "--wait");
+      await machine.untilResponses("systemctl", "is-system-running", "--wait");
       const installing = machine.run("apt-get", "install", "--yes", `/release/${basename(file)}`);
       await stopwatch.measure("installed in", () => installing);
       expect(await machine.run("systemd-analyze", "verify", "quorate.service")).toBe("");
@@ -65,7 +65,7 @@ settings backup-agent-a1 "TARGET=/var/lib/quorate-backups CONTINUOUS=true"`;
       await using image = await debianImage();
       await using machine = await startSystemd(image.tag, file);
       const sh = (script: string): Promise<string> => machine.run("sh", "-ec", script);
-      await machine.untilAnswers("systemctl", "is-system-running", "--wait");
+      await machine.untilResponses("systemctl", "is-system-running", "--wait");
       const { commands } = stepsOf(readFileSync(join(repositoryRoot, "infra/systemd/README.md"), "utf8"))[0]!;
       const installation =
         kind === "archive"
@@ -78,13 +78,13 @@ settings backup-agent-a1 "TARGET=/var/lib/quorate-backups CONTINUOUS=true"`;
       await machine.run("systemctl", "enable", "--now", ...UNITS);
       const quorate =
         "PATH=$PATH:/usr/local/bin QUORATE_CLUSTER=prod QUORATE_NATS_URL=nats://127.0.0.1:4222 quorate";
-      await machine.untilAnswers("sh", "-c", `${quorate} put greeting hello`);
-      await machine.untilAnswers("sh", "-c", `${quorate} backup now`);
+      await machine.untilResponses("sh", "-c", `${quorate} put greeting hello`);
+      await machine.untilResponses("sh", "-c", `${quorate} backup now`);
       expect(await sh(`${quorate} backup verify --all`)).toContain("is whole");
       await sh(
         `ln -s "$(PATH=$PATH:/usr/local/bin command -v quorate)" /tmp/etcdctl; /tmp/etcdctl snapshot save /tmp/saved.db`,
       );
-      await machine.untilAnswers("grep", "greeting", "/var/lib/quorate/audit.log");
+      await machine.untilResponses("grep", "greeting", "/var/lib/quorate/audit.log");
       await machine.run("systemctl", "reload", "quorate-broker");
       const states = (): Promise<string> =>
         machine.run("systemctl", "show", "--property=MainPID,NRestarts,ActiveState", ...UNITS);

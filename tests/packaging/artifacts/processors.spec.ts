@@ -153,8 +153,8 @@ describe("a release on other processors", () => {
     const hashesAt = async (endpoints: string[], revision: number) => {
       const ask = () =>
         etcdctl("endpoint", "hashkv", `--rev=${revision}`, `--endpoints=${endpoints.join()}`, "-w", "json");
-      const answers = await eventually("the hashes", { withinMs: START_MS, everyMs: 1000 }, ask);
-      return (JSON.parse(answers) as { HashKV: { hash: number } }[]).map(({ HashKV }) => HashKV.hash);
+      const responses = await eventually("the hashes", { withinMs: START_MS, everyMs: 1000 }, ask);
+      return (JSON.parse(responses) as { HashKV: { hash: number } }[]).map(({ HashKV }) => HashKV.hash);
     };
     const backups = [1, 2].map((at) => join(folder.path, `backup-${at}`));
     let [revision, hash] = [1, 0];

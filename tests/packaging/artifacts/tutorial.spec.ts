@@ -34,7 +34,7 @@ async function site(stack: AsyncDisposableStack, count: number) {
   await succeed("dpkg-deb", ["--extract", deb, join(path, "package")]);
   const start = async (): Promise<string> => {
     const machine = stack.use(await startSystemd(tag, deb, [`--volume=${path}/share:/mnt/share`]));
-    await machine.untilAnswers("systemctl", "is-system-running", "--wait");
+    await machine.untilResponses("systemctl", "is-system-running", "--wait");
     await machine.run("mkdir", "-p", "/root");
     return machine.id;
   };

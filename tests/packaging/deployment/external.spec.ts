@@ -145,11 +145,11 @@ describe("the external topology", () => {
         );
       const call = async (at: LocalProcesses, path: string): Promise<unknown> => {
         const body = JSON.stringify({ key: "b2xk" });
-        const answer = await fetch(`http://${at.address("gateway1", 2379)}/v3/kv/${path}`, {
+        const response = await fetch(`http://${at.address("gateway1", 2379)}/v3/kv/${path}`, {
           method: "POST",
           body,
         });
-        return answer.ok && answer.json();
+        return response.ok && response.json();
       };
       const untilReady = (at: LocalProcesses, name: string): Promise<boolean> =>
         at.until(

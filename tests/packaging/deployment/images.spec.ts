@@ -85,11 +85,11 @@ describe("the programs in the image", () => {
       expect(await health()).toBe(1);
       members.startFounders();
       await eventually("the member to be ready", { withinMs: WITHIN_MS }, async () => (await health()) === 0);
-      const answer = await fetch(`http://${address}/v3/kv/put`, {
+      const response = await fetch(`http://${address}/v3/kv/put`, {
         method: "POST",
         body: JSON.stringify({ key: "a2V5", value: "dmFsdWU=" }),
       });
-      expect(await answer.json()).toMatchObject({ header: { revision: "2" } });
+      expect(await response.json()).toMatchObject({ header: { revision: "2" } });
       expect(await members.stop("m1")).toBe("SIGTERM");
     },
     4 * WITHIN_MS,

@@ -26,7 +26,7 @@ export type Door =
 
 /** The calls of one part of a program. They reject if they fail. Answers are borrowed bytes. */
 export interface Calls {
-  call<T = void>(method: keyof typeof PATHS, request: Uint8Array, read?: (answer: Buffer) => T): Promise<T>;
+  call<T = void>(method: keyof typeof PATHS, request: Uint8Array, read?: (response: Buffer) => T): Promise<T>;
   renew(lease: bigint): Promise<void>;
 }
 
@@ -100,10 +100,10 @@ async function overNats(door: Door & { readonly way: "NATS" }): Promise<Connecti
   const asText = headers();
   asText.set("Content-Type", "text/json");
   const request = async (method: string, data: Uint8Array): Promise<Buffer> => {
-    const answer = await nats.request(`quorate.${cluster}.${method}`, data, { timeout: NATS_TIMEOUT_MS });
-    const error = answer.headers?.get("Nats-Service-Error");
+    const response = await nats.request(`quorate.${cluster}.${method}`, data, { timeout: NATS_TIMEOUT_MS });
+    const error = response.headers?.get("Nats-Service-Error");
     if (error) throw new Error(error);
-    return bufferOver(answer.data);
+    return bufferOver(response.data);
   };
   return {
     calls: () => ({

@@ -14,12 +14,12 @@ async function main({ flood, door, connections, warmUpSeconds, victimSeconds }: 
   const calls = all.map((connection) => connection.calls(false));
   const victim = victimSeconds === undefined ? undefined : await prepareVictim(all[0]!.calls(true));
   const callerOf = await prepare(calls[0]!);
-  let counts = { answered: 0, refused: 0 };
+  let counts = { responded: 0, refused: 0 };
   const repeat = async (call: () => Promise<unknown>): Promise<void> => {
     for (;;) {
       try {
         await call();
-        counts.answered += 1;
+        counts.responded += 1;
       } catch (error) {
         // A wrong response ends the benchmark.
         if (error instanceof RangeError) throw error;
@@ -31,7 +31,7 @@ async function main({ flood, door, connections, warmUpSeconds, victimSeconds }: 
   for (let at = 0; at < callers; at += 1)
     void repeat(callerOf(at, calls[at % connections]!, all[at % connections]!));
   if (warmUpSeconds > 0) await pause(warmUpSeconds * 1000);
-  counts = { answered: 0, refused: 0 };
+  counts = { responded: 0, refused: 0 };
   const from = performance.now();
   const cpuBefore = process.cpuUsage();
   process.send!("warm");

@@ -17,7 +17,7 @@ export interface FloodOptions {
 }
 
 export interface FloodFigures {
-  readonly answered: number;
+  readonly responded: number;
   /** Calls that failed, for any reason. */
   readonly refused: number;
   readonly seconds: number;

@@ -28,15 +28,15 @@ export function rangeRequest(key: string, end = ""): Uint8Array {
 
 export function grantLease(calls: Calls): Promise<bigint> {
   const request = LeaseGrantRequest.encode({ TTL: LEASE_SECONDS }).finish();
-  return calls.call("lease.grant", request, (answer) =>
-    BigInt(LeaseGrantResponse.decode(answer).ID.toString()),
+  return calls.call("lease.grant", request, (response) =>
+    BigInt(LeaseGrantResponse.decode(response).ID.toString()),
   );
 }
 
 /** Writes the keys of {@link keyAt}. @returns The revision of the first. */
 export async function fill(calls: Calls, prefix: string, keys: number, valueBytes: number): Promise<number> {
-  const revisionOf = (answer: Buffer): number =>
-    Number(TxnResponse.decode(answer).header!.revision!.toString());
+  const revisionOf = (response: Buffer): number =>
+    Number(TxnResponse.decode(response).header!.revision!.toString());
   let first: number | undefined;
   for (let from = 0; from < keys; from += KEYS_IN_TXN) {
     const success = Array.from({ length: Math.min(KEYS_IN_TXN, keys - from) }, (_, at) => ({

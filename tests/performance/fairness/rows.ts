@@ -124,7 +124,7 @@ function historyRow(
           .log?.()
           .slice(logged)
           .match(/^.*\b(warn|error)\b/gim)?.length ?? 0;
-      const remark = `${measured.flood.answered} puts taken${store.log ? `, ${warnings} warnings logged` : ""}`;
+      const remark = `${measured.flood.responded} puts taken${store.log ? `, ${warnings} warnings logged` : ""}`;
       return { ...measured, remark };
     },
   };
@@ -148,5 +148,5 @@ async function largeLists({
   const forgetPeaks = (): void => store.pids().forEach(forgetPeakMemory);
   const measured = await measureFlood(options, await store.door(victimWay), 3 * seconds, forgetPeaks);
   const peakMib = store.pids().reduce((sum, pid) => sum + peakMemoryMib(pid), 0);
-  return { ...measured, remark: `${measured.flood.answered} answered, peak ${peakMib.toFixed(0)} MiB` };
+  return { ...measured, remark: `${measured.flood.responded} answered, peak ${peakMib.toFixed(0)} MiB` };
 }

@@ -89,8 +89,8 @@ async function writePods(run: Run, pods: number): Promise<void> {
 /** @returns The bytes as Latin-1. */
 function readValue({ grpc }: Run, key: string): Promise<string> {
   const { RangeRequest, RangeResponse } = etcdserverpb;
-  return grpc.call("etcdserverpb.KV/Range", RangeRequest.encode({ key: Buffer.from(key) }), (answer) =>
-    Buffer.from(RangeResponse.decode(answer).kvs[0]!.value!).toString("latin1"),
+  return grpc.call("etcdserverpb.KV/Range", RangeRequest.encode({ key: Buffer.from(key) }), (response) =>
+    Buffer.from(RangeResponse.decode(response).kvs[0]!.value!).toString("latin1"),
   );
 }
 

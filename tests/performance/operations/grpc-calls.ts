@@ -67,7 +67,7 @@ export class GrpcCalls implements Disposable {
   call<T>(
     method: string,
     request: { finish(): Uint8Array },
-    read: (answer: Buffer) => T,
+    read: (response: Buffer) => T,
     caller = 0,
   ): Promise<T> {
     return this.#connection(caller)
@@ -85,7 +85,7 @@ export class GrpcCalls implements Disposable {
   async get(key: string, caller = 0, serializable = false): Promise<void> {
     const request = pb.RangeRequest.encode({ key: Buffer.from(key), ...(serializable && { serializable }) });
     equal(
-      await this.call("etcdserverpb.KV/Range", request, (answer) => countFields(answer, [RANGE.kvs]), caller),
+      await this.call("etcdserverpb.KV/Range", request, (response) => countFields(response, [RANGE.kvs]), caller),
       1,
     );
   }
@@ -122,15 +122,15 @@ export class GrpcCalls implements Disposable {
     return this.call(
       "etcdserverpb.KV/Put",
       request,
-      (answer) => revisionOf(pb.PutResponse.decode(answer).header?.revision),
+      (response) => revisionOf(pb.PutResponse.decode(response).header?.revision),
       caller,
     );
   }
 
   /** Commits a transaction whose compares must hold. @returns The number of keys that it has read. */
   async txn(request: TxnRequest, caller = 0): Promise<number> {
-    const read = (answer: Buffer): number | undefined =>
-      lastField(answer, 2) === 1 ? countFields(answer, KEYS_OF_TXN) : undefined;
+    const read = (response: Buffer): number | undefined =>
+      lastField(response, 2) === 1 ? countFields(response, KEYS_OF_TXN) : undefined;
     const keys = await this.call("etcdserverpb.KV/Txn", pb.TxnRequest.encode(request), read, caller);
     ok(keys !== undefined, "a compare failed");
     return keys;
@@ -157,8 +157,8 @@ export class GrpcCalls implements Disposable {
 
   /** @returns The number of deleted keys. */
   deleteRange(request: etcdserverpb.DeleteRangeRequest.$Properties): Promise<number> {
-    return this.call("etcdserverpb.KV/DeleteRange", pb.DeleteRangeRequest.encode(request), (answer) =>
-      Number(lastField(answer, 2) ?? 0),
+    return this.call("etcdserverpb.KV/DeleteRange", pb.DeleteRangeRequest.encode(request), (response) =>
+      Number(lastField(response, 2) ?? 0),
     );
   }
 
@@ -178,7 +178,7 @@ export class GrpcCalls implements Disposable {
     const ID = (leases += 1);
     const request = pb.LeaseGrantRequest.encode({ ID, TTL });
     equal(
-      await this.call("etcdserverpb.Lease/LeaseGrant", request, (answer) => lastField(answer, 2), caller),
+      await this.call("etcdserverpb.Lease/LeaseGrant", request, (response) => lastField(response, 2), caller),
       ID,
     );
     return ID;
@@ -200,7 +200,7 @@ export class GrpcCalls implements Disposable {
     const key = await this.call(
       "v3lockpb.Lock/Lock",
       request,
-      (answer) => String(lastField(answer, 2)),
+      (response) => String(lastField(response, 2)),
       caller,
     );
     equal(key, `${name}/${lease.toString(16)}`);
@@ -213,8 +213,8 @@ export class GrpcCalls implements Disposable {
   }
 
   status(): Promise<etcdserverpb.StatusResponse> {
-    return this.call("etcdserverpb.Maintenance/Status", pb.StatusRequest.encode({}), (answer) =>
-      pb.StatusResponse.decode(answer),
+    return this.call("etcdserverpb.Maintenance/Status", pb.StatusRequest.encode({}), (response) =>
+      pb.StatusResponse.decode(response),
     );
   }
 
@@ -222,7 +222,7 @@ export class GrpcCalls implements Disposable {
     return this.call(
       "etcdserverpb.Maintenance/HashKV",
       pb.HashKVRequest.encode({}),
-      (answer) => pb.HashKVResponse.decode(answer).hash,
+      (response) => pb.HashKVResponse.decode(response).hash,
     );
   }
 
@@ -254,14 +254,14 @@ export class GrpcCalls implements Disposable {
   }
 }
 
-function readPage(answer: Buffer): Page {
-  const { revision } = pb.ResponseHeader.decode(lastField(answer, RANGE.header) as Buffer);
+function readPage(response: Buffer): Page {
+  const { revision } = pb.ResponseHeader.decode(lastField(response, RANGE.header) as Buffer);
   const lastKey =
-    lastField(answer, RANGE.more) === 1 && (lastField(lastField(answer, RANGE.kvs) as Buffer, 1) as Buffer);
+    lastField(response, RANGE.more) === 1 && (lastField(lastField(response, RANGE.kvs) as Buffer, 1) as Buffer);
   return {
     revision: revisionOf(revision),
-    keys: countFields(answer, [RANGE.kvs]),
-    count: Number(lastField(answer, RANGE.count) ?? 0),
+    keys: countFields(response, [RANGE.kvs]),
+    count: Number(lastField(response, RANGE.count) ?? 0),
     next: lastKey ? Buffer.concat([lastKey, Buffer.of(0)]) : undefined,
   };
 }

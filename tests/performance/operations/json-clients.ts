@@ -11,7 +11,7 @@ import { LEASE_SECONDS } from "./grpc-calls";
 import type { Run } from "./run";
 
 /** The fields of all responses that the rows look at. */
-export interface JsonAnswer {
+export interface JsonResponse {
   readonly header: { readonly revision: string };
   readonly kvs?: readonly { readonly key: string; readonly mod_revision: string }[];
   readonly more?: boolean;
@@ -21,7 +21,7 @@ export interface JsonAnswer {
   readonly json?: string;
 }
 
-interface WatchAnswer {
+interface WatchResponse {
   readonly events?: readonly unknown[];
   readonly canceled?: boolean;
   /** Only over NATS. */
@@ -30,7 +30,7 @@ interface WatchAnswer {
 }
 
 /** @param path Such as `kv/range`. */
-export type JsonCall = (path: string, request: object, caller?: number) => Promise<JsonAnswer>;
+export type JsonCall = (path: string, request: object, caller?: number) => Promise<JsonResponse>;
 
 const NATS_TIMEOUT_MS = 60_000;
 
@@ -55,13 +55,13 @@ export function httpCalls(run: Run): { readonly call: JsonCall; readonly watch: 
       const response = await post(path, request, caller);
       const text = await textOf(response);
       if (response.statusCode !== 200) throw new Error(`${path}: ${response.statusCode} ${text}`);
-      return JSON.parse(text) as JsonAnswer;
+      return JSON.parse(text) as JsonResponse;
     },
     watch: (prefix, start_revision, events) => {
       const follow = async (): Promise<void> => {
         const input = await post("watch", { create_request: { ...jsonRange(prefix), start_revision } }, 0);
         for await (const line of createInterface({ input }))
-          events.add((JSON.parse(line) as { result: WatchAnswer }).result.events?.length ?? 0);
+          events.add((JSON.parse(line) as { result: WatchResponse }).result.events?.length ?? 0);
         throw new Error("the watch has ended");
       };
       follow().catch((error: Error) => events.fail(error));
@@ -85,11 +85,11 @@ export async function natsCalls(run: Run): Promise<ReturnType<typeof httpCalls>>
     connections[0]!.subscribe(reply, {
       callback: (error, message) => {
         if (error !== null) return events.fail(error);
-        const answer = message.json<WatchAnswer>();
-        next = answer.next_revision ?? next;
-        events.add(answer.events?.length ?? 0);
-        if (answer.canceled === true) events.fail(new Error("the watch was canceled"));
-        else if (answer.ended !== undefined && !run.signal.aborted) watch(prefix, next, events);
+        const response = message.json<WatchResponse>();
+        next = response.next_revision ?? next;
+        events.add(response.events?.length ?? 0);
+        if (response.canceled === true) events.fail(new Error("the watch was canceled"));
+        else if (response.ended !== undefined && !run.signal.aborted) watch(prefix, next, events);
       },
     });
     const request = JSON.stringify({ ...jsonRange(prefix), start_revision: revision });
@@ -99,14 +99,14 @@ export async function natsCalls(run: Run): Promise<ReturnType<typeof httpCalls>>
     watch,
     call: async (path, request, caller = 0) => {
       const options = { headers: json, timeout: NATS_TIMEOUT_MS };
-      const answer = await connections[caller % connections.length]!.request(
+      const response = await connections[caller % connections.length]!.request(
         subjectOf(path),
         JSON.stringify(request),
         options,
       );
-      const error = answer.headers?.get("Nats-Service-Error");
+      const error = response.headers?.get("Nats-Service-Error");
       if (error) throw new Error(`${path}: ${error}`);
-      return answer.json<JsonAnswer>();
+      return response.json<JsonResponse>();
     },
   };
 }

@@ -250,7 +250,7 @@ function reportRow(
   { overHttp: [path, request], overGrpc: [method, encode], check }: ReportRequest,
 ): Row {
   const overGrpc = ({ grpc }: Run): Promise<string> =>
-    grpc.call(`quorate.api.v1.Inspection/${method}`, encode(), (answer) => Report.decode(answer).json);
+    grpc.call(`quorate.api.v1.Inspection/${method}`, encode(), (response) => Report.decode(response).json);
   return {
     name: label`web UI: ${name}, ${times} times`,
     // The first report takes longer, and the rival shares its cache.

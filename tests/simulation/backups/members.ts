@@ -8,7 +8,7 @@ import {
   decodeMaintenanceRequest,
   decodeNodeQuestion,
   encodeLeaderNotice,
-  encodeNodeAnswer,
+  encodeNodeResponse,
   encodeSnapshotChunk,
   encodeSnapshotGone,
   encodeSnapshotRows,
@@ -50,11 +50,11 @@ export interface MemberViews {
 export function serveMember(member: MemberId, transport: Transport, views: MemberViews): void {
   const serve = (
     subject: string,
-    answer: (state: State, payload: Uint8Array) => Uint8Array | undefined,
+    respond: (state: State, payload: Uint8Array) => Uint8Array | undefined,
   ): void => {
     transport.subscribe(subject, ({ payload, reply }) => {
       const state = views.stateOf(member);
-      const bytes = state && answer(state, payload);
+      const bytes = state && respond(state, payload);
       if (bytes && reply !== undefined) transport.publish(reply, bytes);
     });
   };
@@ -65,7 +65,7 @@ export function serveMember(member: MemberId, transport: Transport, views: Membe
   });
   serve(SUBJECTS.node(member, "status"), (state, payload) => {
     const question = decodeNodeQuestion(Uint8Array.from(payload));
-    if (question.kind !== "leave-note") return views.memory.answer(payload, statusOf(member, state, views));
+    if (question.kind !== "leave-note") return views.memory.respond(payload, statusOf(member, state, views));
     if (member === views.members[0]) views.heard(question.note.json);
     return undefined;
   });
@@ -76,7 +76,7 @@ export function serveMember(member: MemberId, transport: Transport, views: Membe
     const encoder = new ResponseEncoder({ clusterId: timeline.lineage.clusterId, memberId: member });
     const hash = { revision, hash: id, compactRevision, upTo: revision };
     const bytes = encoder.hashKv(hash as Parameters<ResponseEncoder["hashKv"]>[0], 1);
-    return encodeNodeAnswer({ kind: "results", results: [{ ok: true, bytes }] });
+    return encodeNodeResponse({ kind: "results", results: [{ ok: true, bytes }] });
   });
   serve(SUBJECTS.node(member, "backup"), (state, payload) => {
     const request = decodeBackupRequest(Uint8Array.from(payload));

@@ -47,14 +47,14 @@ export class Clients {
   async read(clusterId: bigint): Promise<{ readonly keys: Set<string>; readonly revision: number }> {
     const bytes = RangeRequest.encode({ key: utf8("key"), rangeEnd: utf8("kez"), keysOnly: true }).finish();
     const { gateway } = this.#clients.get(clusterId) ?? this.#connect(clusterId);
-    const answer = await this.world.answerOf<etcdserverpb.RangeResponse | undefined>((done) =>
+    const response = await this.world.awaitResponse<etcdserverpb.RangeResponse | undefined>((done) =>
       gateway.read({ kind: "range", bytes }, (outcome) =>
         done(outcome.kind === "ok" ? RangeResponse.decode(Uint8Array.from(outcome.bytes)) : undefined),
       ),
     );
-    if (answer === undefined) throw new HistoryViolation("the cluster answers no read");
-    const keys = new Set(answer.kvs.map(({ key }) => textOf(key!)));
-    return { keys, revision: saturatingNumber(answer.header!.revision!) };
+    if (response === undefined) throw new HistoryViolation("the cluster answers no read");
+    const keys = new Set(response.kvs.map(({ key }) => textOf(key!)));
+    return { keys, revision: saturatingNumber(response.header!.revision!) };
   }
 
   #tick(): void {

@@ -94,10 +94,10 @@ export class Environment {
   }
 
   /** Lets time pass until a callback is called. */
-  async answerOf<T>(send: (done: (answer: T) => void) => void): Promise<T> {
-    const answers: T[] = [];
-    send((answer) => answers.push(answer));
-    if (!(await this.until(() => answers.length > 0, 60_000))) throw new Error("a request never ends");
-    return answers[0]!;
+  async awaitResponse<T>(send: (done: (response: T) => void) => void): Promise<T> {
+    const responses: T[] = [];
+    send((response) => responses.push(response));
+    if (!(await this.until(() => responses.length > 0, 60_000))) throw new Error("a request never ends");
+    return responses[0]!;
   }
 }

@@ -3,7 +3,7 @@ import {
   markActive,
   markOrdered,
   storedOrderOf,
-  type Answers,
+  type QueryResponses,
   type Drawn,
   type Folder,
   type MemberRecord,
@@ -184,7 +184,7 @@ export class MachineProcess extends NodeHost {
     return { directoryId: `d${id}`, memberId: id, clusterId: { renamed: id, separated: id } };
   }
 
-  override ask(question: Question): Promise<Partial<Answers>> {
+  override ask(question: Question): Promise<Partial<QueryResponses>> {
     const { volume, world } = this.machine;
     if (question.about === "log") {
       const { identity, last } = volume.copy();

@@ -1,6 +1,6 @@
 import {
   inPlaceOrderFor,
-  joinAnswers,
+  buildSurvey,
   keepOrderFor,
   lossLines,
   planRecovery,
@@ -10,10 +10,10 @@ import {
   type RecoveryDirectory,
   type RecoveryRefusal,
   type RecoveryStep,
-  type SurveyAnswer,
+  type SurveyResponse,
 } from "@quorate/lifecycle";
 import { ancestorIn, KEEP_GRACE_MS, type Ancestor, type Lineage } from "@quorate/lineage";
-import { answerOfCopy, answerOfStatus } from "@quorate/raft-node";
+import { surveyFromCopy, surveyFromStatus } from "@quorate/raft-node";
 import { revisionAfterFailover } from "@quorate/restore";
 import { quorate } from "@quorate/protocol";
 import { ClusterBinding } from "@quorate/service";
@@ -89,7 +89,7 @@ export class Operator {
     const requestFailover = (
       request: quorate.api.v1.SiteRequest.$Properties,
     ): Promise<quorate.api.v1.SiteResponse | undefined> =>
-      world.answerOf((done) =>
+      world.awaitResponse((done) =>
         gateway.failOver(SiteRequest.encode(request).finish(), (outcome) => {
           world.note(`${name}: site failover`, outcome.kind === "ok" ? request : outcome);
           done(outcome.kind === "ok" ? SiteResponse.decode(outcome.bytes) : undefined);
@@ -147,7 +147,7 @@ export class Operator {
     const { world } = this;
     const options = { keep, bumpRevision: Math.floor(world.now) % 2 === 0 ? 1e9 : undefined };
     const revisionAfter = (newest: number): number => revisionAfterFailover(newest, world.now);
-    let progress: Pick<RecoveryFacts, "answers" | "confirmed"> = { answers: {} };
+    let progress: Pick<RecoveryFacts, "responses" | "confirmed"> = { responses: {} };
     for (;;) {
       const step: RecoveryStep = planRecovery({
         ...progress,
@@ -165,15 +165,15 @@ export class Operator {
           const { about } = step.question;
           if (about === "laterSurvey") await world.pass(LEADER_LOSS_MS);
           const isSurvey = about === "survey" || about === "laterSurvey";
-          const answer = isSurvey
-            ? joinAnswers({ inUse: this.#survey(machine), backups: [], quarantined: [] }, keep)
+          const response = isSurvey
+            ? buildSurvey({ inUse: this.#survey(machine), backups: [], quarantined: [] }, keep)
             : NO_WITNESS;
-          progress = { ...progress, answers: { ...progress.answers, [about]: answer } };
+          progress = { ...progress, responses: { ...progress.responses, [about]: response } };
           break;
         }
         case "confirm":
           await events.prompted?.();
-          progress = { answers: {}, confirmed: step.plan };
+          progress = { responses: {}, confirmed: step.plan };
           break;
         case "order": {
           const intent = this.#createIntent(step.plan, machine);
@@ -201,19 +201,19 @@ export class Operator {
   }
 
   /** Surveys the members. A running raft-node reports only on its own cluster. For a stopped one, the command queries each listed member through the brokers. */
-  #survey(origin: Machine): SurveyAnswer[] {
+  #survey(origin: Machine): SurveyResponse[] {
     const { node, folder, volume } = origin;
     const { record } = volume;
     if (record.membership.state !== "active") return [];
     const own = node
-      ? answerOfStatus(node.status(), record, folder)
-      : answerOfCopy(volume.copy(), record, { folder, where: folder });
+      ? surveyFromStatus(node.status(), record, folder)
+      : surveyFromCopy(volume.copy(), record, { folder, where: folder });
     const others = this.#reachableCopies(origin)
       .filter(({ machine, memberId }) => machine !== origin && own.members!.some(({ id }) => id === memberId))
       .filter(({ clusterId }) => node === undefined || clusterId === own.copy.lineage.clusterId);
     return [
       { ...own, copy: { ...own.copy, memberId: volume.member!.id } },
-      ...others.map((status) => answerOfStatus(status, record, undefined)),
+      ...others.map((status) => surveyFromStatus(status, record, undefined)),
     ];
   }
 

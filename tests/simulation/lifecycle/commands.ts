@@ -69,7 +69,7 @@ function isEndpointHealthy({ id, leader, isStalled, membership }: Node): boolean
     role: roleIn(membership.configuration, member.id),
   }));
   const queries: Pick<NodeQueries, "status"> = {
-    status: (_member, _ms, answer) => answer({ members } as unknown as NodeStatus),
+    status: (_member, _ms, respond) => respond({ members } as unknown as NodeStatus),
   };
   let isServed = false;
   const range = (): undefined => void (isServed = leader !== undefined && !isStalled);

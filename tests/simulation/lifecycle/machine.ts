@@ -2,7 +2,7 @@ import { randomChance, randomInteger } from "@quorate/base";
 import {
   applyChange,
   describeRefusal,
-  founderAnswer,
+  initialMemberResponse,
   isRelistedByForce,
   markActive,
   markRunning,
@@ -11,7 +11,7 @@ import {
   retirementIn,
   review,
   watchedUrls,
-  type Answers,
+  type QueryResponses,
   type AskedFounder,
   type CopyStatus,
   type Flags,
@@ -59,9 +59,9 @@ export class Machine {
   ending: Ending | undefined;
   lastReview: Review = {};
   /** What a listing of its `--backup-target` gives. */
-  target: Answers["backups"] = { kind: "listed", last: undefined, listedAt: 0 };
+  target: QueryResponses["backups"] = { kind: "listed", last: undefined, listedAt: 0 };
   /** The result of the check of `--initial-backup`. */
-  initialBackup: Answers["initialBackup"] = "allowed";
+  initialBackup: QueryResponses["initialBackup"] = "allowed";
   #onIdle: (failure?: unknown) => void = () => undefined;
   /** Since when the member has seen the brokers of another cluster. */
   #otherBrokersSeenSince: number | undefined;
@@ -213,7 +213,7 @@ export class Machine {
     return this.world.network.linkedNodes(this);
   }
 
-  greetings(urls: readonly string[]): Answers["greetings"] {
+  greetings(urls: readonly string[]): QueryResponses["greetings"] {
     return [...new Set(urls)]
       .filter((url) => url !== this.url)
       .map((url) => {
@@ -224,7 +224,7 @@ export class Machine {
       });
   }
 
-  callers(): Answers["callers"] {
+  callers(): QueryResponses["callers"] {
     const { network, isListening, connectedAt } = this.host!;
     if ((network === undefined && !isListening) || connectedAt === this.world.now) return [];
     return this.world.network
@@ -248,14 +248,14 @@ export class Machine {
     const linked = this.world.network.linked(this);
     return founders.map(({ id, name }) => {
       const other = linked.find(({ node, host }) => (node?.id ?? host!.founderId) === id);
-      return { id, name, answer: other && other.#founderAnswer() };
+      return { id, name, response: other && other.#initialMemberResponse() };
     });
   }
 
-  #founderAnswer(): AskedFounder["answer"] {
+  #initialMemberResponse(): AskedFounder["response"] {
     const { record } = this.disk;
     return this.node === undefined
-      ? founderAnswer(record, this.flags, this.host!)
+      ? initialMemberResponse(record, this.flags, this.host!)
       : { kind: "begun", agreement: record.agreement, copy: toCopyStatus(this.node) };
   }
 

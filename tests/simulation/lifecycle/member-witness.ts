@@ -190,7 +190,7 @@ export class MemberWitness {
         : { ...this.#lastReadings.get(object), failure: FAILURE };
       this.#lastReadings.set(object, reading);
       const state = stored && missed ? { kind: "missing" } : (stored ?? { kind: "unknown" });
-      if (!this.#core.answered(object, state as ObjectState)) return;
+      if (!this.#core.handleResponse(object, state as ObjectState)) return;
       if (stored?.kind === "claimed" && stored.half.includes(this.member.id))
         this.#protectedAtClaim.set(object, protectedWrites);
       machine.world.note(`${machine.name} hears of the claim of ${object}`, stored);

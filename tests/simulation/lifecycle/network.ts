@@ -66,7 +66,7 @@ export class Network<Machine extends Endpoint> {
   probe(now: number): void {
     this.#directLinks = this.#directLinks.filter(({ ends: [first, other], probes }) => {
       probes.peerRuns();
-      if (probes.isDue(now) && this.linked(first![0]).includes(other![0])) probes.answered();
+      if (probes.isDue(now) && this.linked(first![0]).includes(other![0])) probes.recordResponse();
       return !probes.areLost;
     });
   }

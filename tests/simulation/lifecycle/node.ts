@@ -378,11 +378,11 @@ export class Node {
     const { members } = this.membership;
     const present = [this, ...followers];
     const areAllPresent = present.length === members.length;
-    const answering = areAllPresent ? [] : followers.flatMap((node) => node.peers().map(({ id }) => id));
+    const responding = areAllPresent ? [] : followers.flatMap((node) => node.peers().map(({ id }) => id));
     const sightings = members.map(({ id: member }) => {
       const node = present.find(({ id }) => id === member);
       const report = node && {
-        ...({ kind: "report", isServing: true, answering } as const),
+        ...({ kind: "report", isServing: true, answering: responding } as const),
         ...{ isStuck: false, leaderPriority: DEFAULT_LEADER_PRIORITY, hasRun: {} },
         ...{ incarnation: node.data.starts, applied: node.data.log.length, peerUrls: [node.machine.url] },
       };

@@ -37,7 +37,7 @@ const UNREAD_BACKUP = { name: BACKUP, why: "its store is down", need: "Make the 
 
 /** One run of `quorate recover`. It pauses where the command waits, so that accidents can happen meanwhile. */
 export class RecoverCommand {
-  #progress: Pick<RecoveryFacts, "answers" | "confirmed"> = { answers: {} };
+  #progress: Pick<RecoveryFacts, "responses" | "confirmed"> = { responses: {} };
   readonly #copiesBySurvey = new Map<Survey, CopiesByDescription>();
   /** The question that is answered after the pause. */
   #delayedQuestion: RecoveryQuestion | undefined;
@@ -58,7 +58,7 @@ export class RecoverCommand {
    */
   run(): RecoveryRefusal | Pause | undefined {
     const { machine } = this;
-    if (this.#delayedQuestion !== undefined) this.#answer(this.#delayedQuestion);
+    if (this.#delayedQuestion !== undefined) this.#respond(this.#delayedQuestion);
     this.#delayedQuestion = undefined;
     const options = { ...this.options, name: machine.name };
     for (;;) {
@@ -75,11 +75,11 @@ export class RecoverCommand {
             this.#delayedQuestion = step.question;
             return step.question.about;
           }
-          this.#answer(step.question);
+          this.#respond(step.question);
           break;
         case "confirm":
           this.#check(step.plan);
-          this.#progress = { answers: {}, confirmed: step.plan };
+          this.#progress = { responses: {}, confirmed: step.plan };
           return "prompt";
         case "order":
           return void this.#storeIntent(step.plan);
@@ -93,9 +93,9 @@ export class RecoverCommand {
     }
   }
 
-  #answer(question: RecoveryQuestion): void {
-    const answer = "survey" in question ? readWitness(this.machine, question.survey) : this.#survey();
-    this.#progress = { ...this.#progress, answers: { ...this.#progress.answers, [question.about]: answer } };
+  #respond(question: RecoveryQuestion): void {
+    const response = "survey" in question ? readWitness(this.machine, question.survey) : this.#survey();
+    this.#progress = { ...this.#progress, responses: { ...this.#progress.responses, [question.about]: response } };
   }
 
   #survey(): Survey {

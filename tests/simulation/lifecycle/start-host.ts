@@ -8,7 +8,7 @@ import {
   OBSTACLE_TEXTS,
   storedOrderOf,
   withoutOrder,
-  type Answers,
+  type QueryResponses,
   type Drawn,
   type Flags,
   type Folder,
@@ -42,11 +42,11 @@ import { check } from "./violation";
 /** The machine of a starting member. */
 export interface HostMachine extends Place {
   wait: WaitDescription | undefined;
-  readonly target: Answers["backups"];
-  readonly initialBackup: Answers["initialBackup"];
-  greetings(urls: readonly string[]): Answers["greetings"];
-  callers(): Answers["callers"];
-  askFounders(founders: Flags["founders"]): Answers["founders"];
+  readonly target: QueryResponses["backups"];
+  readonly initialBackup: QueryResponses["initialBackup"];
+  greetings(urls: readonly string[]): QueryResponses["greetings"];
+  callers(): QueryResponses["callers"];
+  askFounders(founders: Flags["founders"]): QueryResponses["founders"];
 }
 
 /** Ends `runLifecycle` in the middle, as a kill does. */
@@ -72,8 +72,8 @@ export class StartHost implements LifecycleHost {
   /** The peer URLs that its broker has been told to dial since its start, while the member was cautious. */
   readonly called = new Set<string>();
   /** The result of its last listing of the backup target. */
-  backups: Answers["backups"] | undefined;
-  initialBackup: Answers["initialBackup"] | undefined;
+  backups: QueryResponses["backups"] | undefined;
+  initialBackup: QueryResponses["initialBackup"] | undefined;
   /** Goes on after a wait. */
   resume: (() => void) | undefined;
   /** The last leader that was asked for admission. */
@@ -122,8 +122,8 @@ export class StartHost implements LifecycleHost {
     return { directoryId: `d${id}`, memberId: id, clusterId: { renamed: 2n * id, separated: 2n * id + 1n } };
   }
 
-  ask(question: Question): Promise<Partial<Answers>> {
-    return Promise.resolve(this.#answer(question));
+  ask(question: Question): Promise<Partial<QueryResponses>> {
+    return Promise.resolve(this.#respond(question));
   }
 
   finish(work: UnfinishedWork): Promise<void> {
@@ -236,7 +236,7 @@ export class StartHost implements LifecycleHost {
     );
   }
 
-  #logEnd(): Answers["log"] {
+  #logEnd(): QueryResponses["log"] {
     const { disk, world } = this.machine;
     const data = disk.data!;
     return {
@@ -263,7 +263,7 @@ export class StartHost implements LifecycleHost {
     await this.#afterChange("restores the initial backup");
   }
 
-  #answer(question: Question): Partial<Answers> {
+  #respond(question: Question): Partial<QueryResponses> {
     const { machine } = this;
     check(
       !machine.world.isSeparateNode || !ONLY_FOR_MEMBERS.includes(question.about),
@@ -311,7 +311,7 @@ export class StartHost implements LifecycleHost {
       case "admission": {
         const { about, leader, request } = question;
         this.#admittingLeader = machine.linkedNodes().find(({ id, leads }) => id === leader.sender && leads);
-        const verdict = this.#admittingLeader?.judge(machine, request, about === "dryRun") ?? NO_ANSWER;
+        const verdict = this.#admittingLeader?.judge(machine, request, about === "dryRun") ?? NO_RESPONSE;
         return about === "dryRun" ? { dryRun: verdict } : { admission: { ...verdict, askedId: request.id } };
       }
       case "ownData":
@@ -335,7 +335,7 @@ export class StartHost implements LifecycleHost {
     }
   }
 
-  #measure({ fromIndex, fork }: Extract<Question, { about: "ownData" }>): Answers["ownData"] {
+  #measure({ fromIndex, fork }: Extract<Question, { about: "ownData" }>): QueryResponses["ownData"] {
     const { data, corruption } = this.machine.disk;
     if (data === undefined || corruption !== undefined) return "unreadable";
     const isInLog = fromIndex !== undefined && fromIndex > (data.compacted ?? 0);
@@ -375,7 +375,7 @@ export class StartHost implements LifecycleHost {
   }
 }
 
-const NO_ANSWER = { kind: "wait", why: "the leader doesn't answer" } as const;
+const NO_RESPONSE = { kind: "wait", why: "the leader doesn't answer" } as const;
 
 function toMemberList({ data, membership: { members, configuration } }: Node): MemberList {
   return {

@@ -66,11 +66,11 @@ export class WitnessObjects {
     witnessKey: string,
     half: readonly bigint[] | undefined,
     isForbidden: (stored: StoredObject) => boolean,
-    answer: (stored: StoredObject | undefined) => void,
+    respond: (stored: StoredObject | undefined) => void,
   ): void {
     const fault = this.faults.get(machine);
-    if (fault === "down") return answer(undefined);
-    if (fault === "unmounted") return answer({ kind: "missing" });
+    if (fault === "down") return respond(undefined);
+    if (fault === "unmounted") return respond({ kind: "missing" });
     const transmit = (arrive: () => void): void => {
       if (fault === "slow")
         (this.#arriving[randomInteger(this.prng, 0, SLOW_SECONDS_MAX)] ??= []).push(arrive);
@@ -79,11 +79,11 @@ export class WitnessObjects {
     transmit(() => {
       const wasForbidden = isForbidden(this.read(witnessKey));
       if (half !== undefined && this.read(witnessKey).kind === "open" && !wasForbidden) {
-        if (fault === "read-only") return answer(undefined);
+        if (fault === "read-only") return respond(undefined);
         this.#objects.set(witnessKey, { kind: "claimed", half });
       }
       const stored = this.read(witnessKey);
-      transmit(() => answer(fault === "lossy" && randomChance(this.prng, 0.5) ? undefined : stored));
+      transmit(() => respond(fault === "lossy" && randomChance(this.prng, 0.5) ? undefined : stored));
     });
   }
 

@@ -19,7 +19,7 @@ const TEST_MS = 240_000;
 const archivesOf = (scene: string): string[] =>
   readdirSync(packed).filter((name) => name.includes(`-${scene}.`));
 
-async function expectAnswers(cluster: QuorateCluster, expected: Observation): Promise<void> {
+async function expectResponses(cluster: QuorateCluster, expected: Observation): Promise<void> {
   using cleanUp = new DisposableStack();
   const client = cleanUp.adopt(new EtcdClient({ address: cluster.address() }), (one) => one.close());
   expect(await observe(client, cluster.address(), expected)).toEqual(expected);
@@ -48,7 +48,7 @@ async function expectAnswers(cluster: QuorateCluster, expected: Observation): Pr
       );
       await cluster.tell("kill", "n1");
       await cluster.untilWritable(WAIT.withinMs);
-      await expectAnswers(cluster, expectedOf(folder));
+      await expectResponses(cluster, expectedOf(folder));
     },
     TEST_MS,
   );
@@ -65,7 +65,7 @@ describe("data of a release with a standby", () => {
         keepData: true,
         environment: AS_STANDBY,
       });
-      await expectAnswers(cluster, expectedOf(folder));
+      await expectResponses(cluster, expectedOf(folder));
 
       await using voter = new OtherBuild(repositoryRoot, cluster, ownSite);
       await switchTo(cluster, "n1", voter);

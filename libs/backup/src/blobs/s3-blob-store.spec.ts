@@ -233,7 +233,7 @@ describe("a user who may list only the prefix", () => {
 });
 
 describe("a server that refuses", () => {
-  let answer: readonly [status: number, body: string];
+  let reply: readonly [status: number, body: string];
   const requests: string[] = [];
   const bucket = createHttpServer((request, response) => {
     const { method, url } = request;
@@ -241,7 +241,7 @@ describe("a server that refuses", () => {
       requests.push(`${method} ${url}`);
       if (method === "HEAD") response.writeHead(url === "/backups/" ? 200 : 404).end();
       else if (method === "POST") response.end("<Result><UploadId>u1</UploadId></Result>");
-      else response.writeHead(answer[0]).end(answer[1]);
+      else response.writeHead(reply[0]).end(reply[1]);
     });
   });
   beforeAll(() => new Promise<void>((resolve) => void bucket.listen(0, "127.0.0.1", resolve)));
@@ -264,14 +264,14 @@ describe("a server that refuses", () => {
     [502, "<html><body><hr>Bad gateway</body></html>", 10, "502 Bad Gateway"],
     [522, "error code: 522", 10, "522"],
   ])("with %i and %j is asked %i times", async (status, body, attempts, reason) => {
-    answer = [status, body];
+    reply = [status, body];
     await using store = await openBucket();
     await expect(store.delete("a")).rejects.toThrow(new RegExp(`: the server answers ${reason}$`));
     expect(requests).toHaveLength(1 + attempts);
   });
 
   it("is told to abort an upload that failed", async () => {
-    answer = [403, ""];
+    reply = [403, ""];
     await using store = await openBucket();
     await expect(store.write("a", pieces(Buffer.alloc(PART_BYTES + 1)))).rejects.toThrow(BlobStoreError);
     expect(requests.at(-1)).toMatch(/^DELETE \/backups\/a\?.*uploadId=u1/);

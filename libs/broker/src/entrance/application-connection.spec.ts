@@ -3,7 +3,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { textOf, utf8, VirtualTime } from "@quorate/base";
 import { IncompleteRequests, LargeRequests, NO_PRESSURE } from "@quorate/memory";
 import { ApplicationConnection } from "./application-connection";
-import type { AnswerWriter } from "./gateway-link";
+import type { ResponseWriter } from "./gateway-link";
 import { UnreadMessages } from "./unread-messages";
 
 const INBOX = "SUB _INBOX.a.* 7\r\n";
@@ -61,7 +61,7 @@ function entrance({ hasTurns = false, isShort = false } = {}) {
 
 function connect(shared = entrance(), hasSecret = false, inboxPrefix = hasSecret ? undefined : "") {
   const [client, broker, { clock }] = [end(), end(), shared];
-  const calls: { value: string; headers: unknown; answer: AnswerWriter }[] = [];
+  const calls: { value: string; headers: unknown; respond: ResponseWriter }[] = [];
   const state = { serves: true };
   const flush = jest.fn(() => Promise.resolve());
   new ApplicationConnection(
@@ -72,8 +72,8 @@ function connect(shared = entrance(), hasSecret = false, inboxPrefix = hasSecret
       gateway: () => ({
         flush,
         takes: (subject) => state.serves && subject.startsWith("quorate.c.kv."),
-        call: ({ payload, headers }, answer) =>
-          state.serves && calls.push({ value: textOf(payload), headers, answer }) > 0,
+        call: ({ payload, headers }, respond) =>
+          state.serves && calls.push({ value: textOf(payload), headers, respond }) > 0,
       }),
     },
   );
@@ -87,7 +87,7 @@ async function inUse(shared = entrance(), hasSecret = false) {
   await connection.client.sends(INBOX + put("first"));
   await connection.broker.sends("PONG\r\n");
   await connection.broker.got();
-  return { ...connection, answer: connection.calls.pop()!.answer };
+  return { ...connection, respond: connection.calls.pop()!.respond };
 }
 
 describe("ApplicationConnection", () => {
@@ -121,7 +121,7 @@ describe("ApplicationConnection", () => {
     it("leaves the response to the broker, which knows the user's other connections", async () => {
       const { client, broker, calls } = await asking();
       await broker.sends("PONG\r\n");
-      expect([calls[0]!.answer(Buffer.from("done")), await client.got()]).toEqual([false, ""]);
+      expect([calls[0]!.respond(Buffer.from("done")), await client.got()]).toEqual([false, ""]);
     });
 
     it("gives the gateway nothing if the broker refuses the login", async () => {
@@ -208,13 +208,13 @@ describe("ApplicationConnection", () => {
     const { client, broker } = connect(shared);
     if (bytes > 0) client.stopReading();
     await broker.sends(`MSG a 1 ${bytes}\r\n${"v".repeat(bytes)}\r\n`);
-    const answers: string[] = [];
+    const responses: string[] = [];
     for (let second = 0; second < 700; second += 2) {
       await broker.sends("PING\r\n");
-      answers.push(await broker.got());
+      responses.push(await broker.got());
       shared.clock.advance(2000);
     }
-    expect([answers.lastIndexOf("PONG\r\n"), answers.indexOf("")]).toEqual([seconds / 2 - 1, seconds / 2]);
+    expect([responses.lastIndexOf("PONG\r\n"), responses.indexOf("")]).toEqual([seconds / 2 - 1, seconds / 2]);
   });
 
   it("lets no request overtake a subscription, and keeps the pong for that to itself", async () => {
@@ -292,29 +292,29 @@ describe("ApplicationConnection", () => {
   });
 
   it("writes answers as the broker would", async () => {
-    const { client, answer } = await inUse();
-    expect([answer(utf8("ok")), answer(utf8("!"), "more", { A: "ä" })]).toEqual([true, true]);
+    const { client, respond } = await inUse();
+    expect([respond(utf8("ok")), respond(utf8("!"), "more", { A: "ä" })]).toEqual([true, true]);
     expect(await client.got()).toBe(
       "MSG _INBOX.a.1 7 2\r\nok\r\nHMSG _INBOX.a.1 7 more 19 20\r\nNATS/1.0\r\nA: \xc3\xa4\r\n\r\n!\r\n",
     );
   });
 
   it("writes no response into the middle of a message, or for an inbox that has ended", async () => {
-    const { client, broker, answer } = await inUse();
+    const { client, broker, respond } = await inUse();
     await broker.sends("MSG x 8 2\r\na");
-    expect(answer(utf8("ok"))).toBe(false);
+    expect(respond(utf8("ok"))).toBe(false);
     await broker.sends("b\r\nPI");
-    expect(answer(utf8("ok"))).toBe(true);
+    expect(respond(utf8("ok"))).toBe(true);
     await broker.sends("NG\r\n");
     expect(await client.got()).toBe("MSG x 8 2\r\nab\r\nMSG _INBOX.a.1 7 2\r\nok\r\nPING\r\n");
     await client.sends("UNSUB 7\r\n");
-    expect(answer(utf8("ok"))).toBe(false);
+    expect(respond(utf8("ok"))).toBe(false);
   });
 
   it("leaves answers to the broker while a client doesn't read, and goes on when it does", async () => {
-    const { client, broker, answer } = await inUse();
+    const { client, broker, respond } = await inUse();
     client.stopReading();
-    const taken = Array.from({ length: 4 }, () => answer(Buffer.alloc(100_000)));
+    const taken = Array.from({ length: 4 }, () => respond(Buffer.alloc(100_000)));
     expect(taken).toEqual([true, true, false, false]);
     await broker.sends("PING\r\nPING\r\n", 6);
     await client.readAgain();
@@ -323,9 +323,9 @@ describe("ApplicationConnection", () => {
 
   it("tells how much waits for the client that gets a response", async () => {
     const shared = entrance();
-    const { client, answer } = await inUse(shared);
+    const { client, respond } = await inUse(shared);
     client.stopReading();
-    answer(Buffer.alloc(100_000));
+    respond(Buffer.alloc(100_000));
     expect(shared.unread.bytesFor("_INBOX.a.2")).toBeGreaterThan(100_000);
     expect(shared.unread.bytesFor("_INBOX.b.2")).toBe(0);
     await client.readAgain();

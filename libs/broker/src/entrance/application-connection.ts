@@ -18,7 +18,7 @@ import type { Duplex } from "node:stream";
 import { EMPTY_BYTES, utf8, type Clock, type Scheduler } from "@quorate/base";
 import { NO_ROOM, serviceErrorHeaders, subjectMatches, type Headers } from "@quorate/transport";
 import { readHeaderBlock, writeHeaderBlock } from "@quorate/transport-nats";
-import type { AnswerWriter, GatewayLink } from "./gateway-link";
+import type { ResponseWriter, GatewayLink } from "./gateway-link";
 import { commandOf, guardedCommand, type Command, type InboxGuardOptions } from "./inbox-guard";
 import { needsQuorum } from "./lame-duck";
 import { LINE_END, NatsPipe } from "./nats-pipe";
@@ -87,7 +87,7 @@ const MESSAGE_END = utf8(LINE_END);
 const PING = `PING${LINE_END}`;
 const PONG = `PONG${LINE_END}`;
 const UPLOAD_TIMEOUT_MESSAGE = "the rest of a message did not arrive in time";
-const THROUGH_BROKER: AnswerWriter = () => false;
+const THROUGH_BROKER: ResponseWriter = () => false;
 
 /** Connects one client to the broker and to the gateway of this process. */
 export class ApplicationConnection {
@@ -294,8 +294,8 @@ export class ApplicationConnection {
       payload: bytes.subarray(headerBytes, end),
       noResponders: false,
     };
-    const answer = this.options.hasSecret ? THROUGH_BROKER : this.#writeResponse.bind(this, reply, sid);
-    return this.dependencies.gateway()?.call(message, answer) === true;
+    const respond = this.options.hasSecret ? THROUGH_BROKER : this.#writeResponse.bind(this, reply, sid);
+    return this.dependencies.gateway()?.call(message, respond) === true;
   }
 
   /** On a slow link, the client's own ping waits behind its message. A ping from here shows it that the connection works. */

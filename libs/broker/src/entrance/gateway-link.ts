@@ -16,7 +16,7 @@ import { needsQuorum } from "./lame-duck";
 import type { UnreadMessages } from "./unread-messages";
 
 /** Writes a response directly to the client that sent the request. Returns false if the response must go through the broker. */
-export type AnswerWriter = (payload: Uint8Array, reply?: string, headers?: Headers) => boolean;
+export type ResponseWriter = (payload: Uint8Array, reply?: string, headers?: Headers) => boolean;
 
 /** The most callers that are remembered. A gateway drops some malformed requests without a response, so entries can leak. At this limit all are forgotten, and their responses go through the broker. */
 const CALLERS_MAX = 4096;
@@ -26,7 +26,7 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
   /** The gateway's endpoints, by their subjects, such as `quorate.<cluster>.kv.*`. */
   readonly #endpoints = new Map<string, LinkEndpoint>();
   /** The clients that wait for a response, by their reply subjects. */
-  readonly #callers = new Map<string, AnswerWriter>();
+  readonly #callers = new Map<string, ResponseWriter>();
   /** The subjects that every application may call. The broker checks who calls the others. */
   readonly #openSubjects: ReadonlySet<string>;
   /** Gets the messages to the gateway's inbox. */
@@ -49,14 +49,14 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
   }
 
   /** Hands a request to the gateway. Returns false if the gateway doesn't accept it. */
-  call(message: LinkMessage & { readonly reply: string }, answer: AnswerWriter): boolean {
+  call(message: LinkMessage & { readonly reply: string }, respond: ResponseWriter): boolean {
     const { subject, payload } = message;
     const receive = this.#findReceiver(subject, () =>
       needsQuorum(subject, Buffer.from(payload.buffer, payload.byteOffset, payload.length)),
     );
     if (receive === undefined) return false;
     if (this.#callers.size >= CALLERS_MAX) this.#callers.clear();
-    this.#callers.set(message.reply, answer);
+    this.#callers.set(message.reply, respond);
     receive(message);
     return true;
   }
@@ -94,10 +94,10 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     headers: Headers | undefined,
     lasting?: boolean,
   ): boolean {
-    const answer = this.#callers.get(subject);
-    if (answer !== undefined) this.#callers.delete(subject);
+    const respond = this.#callers.get(subject);
+    if (respond !== undefined) this.#callers.delete(subject);
     return (
-      answer?.(payload, reply, headers) === true || this.link.send(subject, payload, reply, headers, lasting)
+      respond?.(payload, reply, headers) === true || this.link.send(subject, payload, reply, headers, lasting)
     );
   }
 

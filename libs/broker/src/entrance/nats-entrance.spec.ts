@@ -11,7 +11,7 @@ import { brokerUsersText, developmentUsersText } from "../config/broker-users";
 import { writeNewCredentials } from "../config/credential-files";
 import { freePort } from "@quorate/programs";
 import { parseClusterName, SERVICE_NAME, SERVICE_QUEUE } from "@quorate/protocol";
-import { answerTo, newProbe, type ServiceHandle, type ShortWay, type Transport } from "@quorate/transport";
+import { requestOnce, newProbe, type ServiceHandle, type ShortWay, type Transport } from "@quorate/transport";
 import { ApplicationInboxes } from "./application-inboxes";
 import { NatsEntrance, withLogin } from "./nats-entrance";
 
@@ -117,10 +117,10 @@ describe("NatsEntrance", () => {
     }
 
     async function answerers(client: Transport, subject: string, payload = EMPTY_BYTES): Promise<string[]> {
-      const asked = Array.from({ length: 50 }, () => answerTo(client, subject, payload, 10_000));
-      const nameIn = (answer: Uint8Array): string =>
-        textOf(answer.subarray(0, answer.length - payload.length));
-      return [...new Set((await Promise.all(asked)).map((answer) => nameIn(answer!)))].sort();
+      const asked = Array.from({ length: 50 }, () => requestOnce(client, subject, payload, 10_000));
+      const nameIn = (response: Uint8Array): string =>
+        textOf(response.subarray(0, response.length - payload.length));
+      return [...new Set((await Promise.all(asked)).map((response) => nameIn(response!)))].sort();
     }
 
     beforeAll(async () => {
@@ -150,7 +150,7 @@ describe("NatsEntrance", () => {
       await listener.flush();
       const asker = await open(till);
       // The broker has copied the first response to all subscribers before it reads the second one.
-      for (const text of ["1", "2"]) await answerTo(asker, "quorate.c.kv.put", utf8(text), 10_000);
+      for (const text of ["1", "2"]) await requestOnce(asker, "quorate.c.kv.put", utf8(text), 10_000);
       await listener.flush();
       expect(heard[0]).toBe("own1");
     });
@@ -188,7 +188,7 @@ describe("NatsEntrance", () => {
           await answerers(client, "quorate.c.maintenance.status"),
           await answerers(client, "quorate.c.kv.range", utf8("{}")),
         ]).toEqual([["own"], ["own"], ["other", "own"]]);
-        expect(await answerTo(client, "quorate.c.maintenance.alarm", EMPTY_BYTES, 300)).toBeUndefined();
+        expect(await requestOnce(client, "quorate.c.maintenance.alarm", EMPTY_BYTES, 300)).toBeUndefined();
       } finally {
         needsHelp = false;
       }
@@ -197,13 +197,13 @@ describe("NatsEntrance", () => {
     it("leaves it to the broker to refuse the methods for operators", async () => {
       const client = await open(settings());
       expect(await answerers(client, "quorate.c.maintenance.status")).toEqual(["other", "own"]);
-      expect(await answerTo(client, "quorate.c.maintenance.alarm", EMPTY_BYTES, 300)).toBeUndefined();
+      expect(await requestOnce(client, "quorate.c.maintenance.alarm", EMPTY_BYTES, 300)).toBeUndefined();
     });
 
     it.each([1, 300_000, 3_000_000])("carries a first request and its response of %d bytes", async (bytes) => {
       const payload = randomBytes(bytes);
-      const answer = await answerTo(await open(settings()), "quorate.c.kv.put", payload, 10_000);
-      expect(Buffer.concat([utf8("own"), payload]).equals(answer!)).toBe(true);
+      const response = await requestOnce(await open(settings()), "quorate.c.kv.put", payload, 10_000);
+      expect(Buffer.concat([utf8("own"), payload]).equals(response!)).toBe(true);
     });
 
     it("keeps the order of a client's requests, if some of them go through the broker", async () => {
@@ -211,7 +211,7 @@ describe("NatsEntrance", () => {
       received.length = 0;
       for (let at = 0; at < 40; at += 2) {
         client.publish("quorate.c.kv.put", Uint8Array.of(at), { reply: "_INBOX.nobody" });
-        await answerTo(client, "quorate.c.kv.put", Uint8Array.of(at + 1), 10_000);
+        await requestOnce(client, "quorate.c.kv.put", Uint8Array.of(at + 1), 10_000);
       }
       expect(received.length).toBeGreaterThan(20);
       expect(received).toEqual(received.toSorted((a, b) => a - b));
@@ -220,8 +220,8 @@ describe("NatsEntrance", () => {
     it("counts its requests for discovery", async () => {
       const client = await open(settings());
       const counted = async (): Promise<number> => {
-        const answer = await answerTo(client, "$SRV.STATS", EMPTY_BYTES, 10_000);
-        return (JSON.parse(textOf(answer!)) as { endpoints: { num_requests: number }[] }).endpoints[0]!
+        const response = await requestOnce(client, "$SRV.STATS", EMPTY_BYTES, 10_000);
+        return (JSON.parse(textOf(response!)) as { endpoints: { num_requests: number }[] }).endpoints[0]!
           .num_requests;
       };
       await other.stop();

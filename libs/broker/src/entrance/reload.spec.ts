@@ -56,29 +56,29 @@ describe("a broker behind an entrance", () => {
   interface Client {
     readonly socket: Socket;
     /** Returns the next line, except for the broker's pings and its news of the cluster. */
-    answer(): Promise<string | undefined>;
+    respond(): Promise<string | undefined>;
   }
 
   async function greeted(at = port): Promise<Client> {
     const socket = cleanUp.adopt(connect(at, "127.0.0.1"), (opened) => void opened.destroy());
     await once(socket, "data");
     const lines = createInterface({ input: socket })[Symbol.asyncIterator]();
-    const answer = async (): Promise<string | undefined> => {
+    const respond = async (): Promise<string | undefined> => {
       const line = (await lines.next()).value as string | undefined;
-      return /^(?:PING|INFO)/.test(line ?? "") ? answer() : line;
+      return /^(?:PING|INFO)/.test(line ?? "") ? respond() : line;
     };
-    return { socket, answer };
+    return { socket, respond };
   }
 
   function logIn(client: Client, pass = "right"): Promise<string | undefined> {
     client.socket.write(`CONNECT ${JSON.stringify({ verbose: false, user: "app", pass })}\r\nPING\r\n`);
-    return client.answer();
+    return client.respond();
   }
 
   it("refuses a login during a reload if the client goes around the entrance", async () => {
     const client = await greeted(brokerPort);
     await reload();
-    expect(await client.answer()).toBe("-ERR 'Authorization Violation'");
+    expect(await client.respond()).toBe("-ERR 'Authorization Violation'");
   });
 
   it("accepts a login that began before a reload, and keeps its connection", async () => {
@@ -89,17 +89,17 @@ describe("a broker behind an entrance", () => {
     expect(await logIn(client)).toBe("PONG");
     await reloaded;
     client.socket.write("PING\r\n");
-    expect(await client.answer()).toBe("PONG");
+    expect(await client.respond()).toBe("PONG");
   });
 
   it("accepts a client that arrives during a reload, with the new secret", async () => {
     await configure("new");
-    let answer: Promise<string | undefined> | undefined;
+    let response: Promise<string | undefined> | undefined;
     await entrance.betweenLogins(() => {
-      answer = greeted().then((client) => logIn(client, "new"));
+      response = greeted().then((client) => logIn(client, "new"));
       return broker.reload();
     });
-    expect(await answer).toBe("PONG");
+    expect(await response).toBe("PONG");
   });
 
   it("takes the access from a replaced secret whose login a reload has waited for", async () => {
@@ -108,15 +108,15 @@ describe("a broker behind an entrance", () => {
     const reloaded = reload();
     expect(await logIn(client)).toBe("PONG");
     await reloaded;
-    expect(await client.answer()).toBe("-ERR 'Authorization Violation'");
+    expect(await client.respond()).toBe("-ERR 'Authorization Violation'");
   });
 
   it("keeps a client that has logged in without a ping", async () => {
     const client = await greeted();
     client.socket.write('CONNECT {"verbose":true,"user":"app","pass":"right"}\r\n');
-    expect(await client.answer()).toBe("+OK");
+    expect(await client.respond()).toBe("+OK");
     await reload();
     client.socket.write("PING\r\n");
-    expect(await client.answer()).toBe("PONG");
+    expect(await client.respond()).toBe("PONG");
   }, 30_000);
 });

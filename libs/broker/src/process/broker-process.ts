@@ -134,7 +134,7 @@ export class BrokerProcess {
     await this.#listening.promise.finally(() => timer.cancel());
     this.#watchdog ??= new BrokerWatchdog(this.dependencies.url, {
       isExpected: () => this.#process.status === "running",
-      isAnswering: () => OWN_BROKER_PINGS.areAnswered,
+      isResponding: () => OWN_BROKER_PINGS.haveResponses,
       pid: () => this.#pid,
       replace: () => {
         this.dependencies.logger.error("the broker hangs: replacing it", { pid: this.#pid });

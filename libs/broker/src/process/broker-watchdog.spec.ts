@@ -6,16 +6,16 @@ function watched() {
   let nextRound = (): void => undefined;
   let waiting: ((greeting: Greeting) => void) | undefined;
   const broker = {
-    answer: "greeted" as Greeting | undefined,
+    respond: "greeted" as Greeting | undefined,
     isExpected: true,
     activity: (): ProcessActivity => ({ wantsToRun: false, usedMs: 0 }),
     kills: 0,
-    isAnswering: false,
+    isResponding: false,
     questions: 0,
   };
   const watchdog = new BrokerWatchdog("nats://127.0.0.1:1", {
     isExpected: () => broker.isExpected,
-    isAnswering: () => broker.isAnswering,
+    isResponding: () => broker.isResponding,
     pid: () => 1,
     replace: () => void (broker.kills += 1),
     clock: { now: () => 0, setTimer: (_ms, task) => ((nextRound = task), { cancel: () => undefined }) },
@@ -26,8 +26,8 @@ function watched() {
     for (let round = 0; round < count; round += 1) {
       nextRound();
       await new Promise(setImmediate);
-      if (broker.answer === undefined) continue;
-      waiting?.(broker.answer);
+      if (broker.respond === undefined) continue;
+      waiting?.(broker.respond);
       waiting = undefined;
     }
   };
@@ -35,9 +35,9 @@ function watched() {
 }
 
 describe("the watchdog of a broker", () => {
-  it.each([undefined, "refused" as const])("replaces one whose response is %s for 5 rounds", async (answer) => {
+  it.each([undefined, "refused" as const])("replaces one whose response is %s for 5 rounds", async (response) => {
     const { broker, rounds } = watched();
-    broker.answer = answer;
+    broker.respond = response;
     await rounds(5);
     expect(broker.kills).toBe(0);
     await rounds(1);
@@ -47,12 +47,12 @@ describe("the watchdog of a broker", () => {
   it.each([
     ["stops answering", false, 6],
     ["only takes no new connections", true, 15],
-  ])("seldom asks one that answers pings, and replaces it if it %s", async (_, isAnswering, needed) => {
+  ])("seldom asks one that answers pings, and replaces it if it %s", async (_, isResponding, needed) => {
     const { broker, rounds } = watched();
-    broker.isAnswering = true;
+    broker.isResponding = true;
     await rounds(60);
     expect(broker.questions).toBe(7);
-    Object.assign(broker, { answer: undefined, isAnswering });
+    Object.assign(broker, { respond: undefined, isResponding });
     await rounds(needed);
     expect(broker.kills).toBe(1);
   });
@@ -60,9 +60,9 @@ describe("the watchdog of a broker", () => {
   it("forgets a silence once the broker greets", async () => {
     const { broker, rounds } = watched();
     for (let times = 0; times < 5; times += 1) {
-      broker.answer = undefined;
+      broker.respond = undefined;
       await rounds(4);
-      broker.answer = "greeted";
+      broker.respond = "greeted";
       await rounds(1);
     }
     expect(broker.kills).toBe(0);
@@ -70,7 +70,7 @@ describe("the watchdog of a broker", () => {
 
   it("gives a minute to one that waits for a processor", async () => {
     const { broker, rounds } = watched();
-    Object.assign(broker, { answer: undefined, activity: () => ({ wantsToRun: true, usedMs: 9000 }) });
+    Object.assign(broker, { respond: undefined, activity: () => ({ wantsToRun: true, usedMs: 9000 }) });
     await rounds(60);
     expect(broker.kills).toBe(0);
     await rounds(1);
@@ -80,13 +80,13 @@ describe("the watchdog of a broker", () => {
   it("replaces one that spins", async () => {
     const { broker, rounds } = watched();
     let usedMs = 0;
-    broker.answer = undefined;
+    broker.respond = undefined;
     broker.activity = () => ({ wantsToRun: true, usedMs: (usedMs += 1000) });
     await rounds(6);
     expect(broker.kills).toBe(1);
   });
 
-  it.each([{ answer: "unknown" }, { answer: undefined, isExpected: false }])(
+  it.each([{ respond: "unknown" }, { respond: undefined, isExpected: false }])(
     "leaves one alone that it can't ask, or that was paused on purpose: %j",
     async (state) => {
       const { broker, watchdog, rounds } = watched();
@@ -98,12 +98,12 @@ describe("the watchdog of a broker", () => {
 
   it("reports a fault only while no replacement answers", async () => {
     const { broker, watchdog, rounds } = watched();
-    broker.answer = undefined;
+    broker.respond = undefined;
     await rounds(20);
     expect(watchdog.fault).toBeUndefined();
     await rounds(1);
     expect(watchdog.fault).toBe("the broker hangs, and could not be replaced");
-    broker.answer = "greeted";
+    broker.respond = "greeted";
     await rounds(1);
     expect(watchdog.fault).toBeUndefined();
   });

@@ -9,7 +9,7 @@ export interface BrokerWatchdogDependencies {
   /** False while the broker is down or paused on purpose. */
   readonly isExpected: () => boolean;
   /** True while the broker answers on the connections that it has. Default: unknown. */
-  readonly isAnswering?: () => boolean;
+  readonly isResponding?: () => boolean;
   readonly pid: () => number | undefined;
   /** Kills the broker, so that it is started again. */
   readonly replace: () => void;
@@ -71,7 +71,7 @@ export class BrokerWatchdog implements Disposable {
     if (this.#replacingRounds !== undefined && this.#probeResult !== "unknown") this.#replacingRounds += 1;
     if (!this.dependencies.isExpected()) return this.#reset();
     this.#rounds += 1;
-    const isHealthy = this.#probeResult === "greeted" && this.dependencies.isAnswering?.() === true;
+    const isHealthy = this.#probeResult === "greeted" && this.dependencies.isResponding?.() === true;
     if (isHealthy && this.#rounds % ROUNDS_PER_PROBE_WHILE_HEALTHY !== 0) return;
     if (this.#probeResult === undefined || this.#probeResult === "refused") void this.#replaceIfHung();
     if (this.#probeResult !== undefined) this.#probe();

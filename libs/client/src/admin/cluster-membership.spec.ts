@@ -49,8 +49,8 @@ describe("ClusterMembership", () => {
   }
 
   it("adds a learner and returns its id", async () => {
-    const answer = pb.MemberAddResponse.encode({ header, member: members[1]!, members }).finish();
-    const asked = serve("cluster", "memberadd", answer);
+    const response = pb.MemberAddResponse.encode({ header, member: members[1]!, members }).finish();
+    const asked = serve("cluster", "memberadd", response);
     const added = await settled(client.membership.add({ peerUrls: ["http://h:1"], isLearner: true }));
     expect(added).toEqual({ ...change, member: change.members[1] });
     expect(asked.map((bytes) => pb.MemberAddRequest.decode(bytes))).toMatchObject([

@@ -3,7 +3,7 @@ import {
   decodeBatchResponse,
   encodeBatchRequest,
   tryDecode,
-  type BatchAnswer,
+  type BatchCallResult,
   type BatchCall,
 } from "@quorate/protocol";
 import type { Headers, Transport } from "@quorate/transport";
@@ -50,7 +50,7 @@ export class CallBatcher {
     private readonly transport: Pick<Transport, "request">,
     private readonly scheduler: Scheduler,
     /** Called with one response of each batch. Its header has the cluster id and the store's revision. */
-    private readonly answered: (response: Uint8Array) => void,
+    private readonly onResponse: (response: Uint8Array) => void,
     private readonly stamper: WriteStamper,
     /** The login state. `undefined` if the client has no credentials. */
     private readonly login?: RequestLogin,
@@ -121,15 +121,15 @@ export class CallBatcher {
       for (const { call } of batch) call.settle(result);
       return;
     }
-    const answers = tryDecode(decodeBatchResponse, result.payload) ?? [];
-    const last = answers.findLast((answer) => answer.ok);
-    if (last !== undefined) this.answered(last.bytes);
+    const responses = tryDecode(decodeBatchResponse, result.payload) ?? [];
+    const last = responses.findLast((response) => response.ok);
+    if (last !== undefined) this.onResponse(last.bytes);
     for (let index = batch.length - 1; index > 0; index -= 1) {
       const { place } = batch[index]!;
-      if (place?.hasEarlier === true && (place.isOvertaken || mayHaveHadEffect(answers[index])))
+      if (place?.hasEarlier === true && (place.isOvertaken || mayHaveHadEffect(responses[index])))
         place.overtakeEarlier();
     }
-    batch.forEach(({ call }, index) => call.settle(batchItemResult(answers[index])));
+    batch.forEach(({ call }, index) => call.settle(batchItemResult(responses[index])));
   }
 }
 
@@ -141,12 +141,12 @@ function commonTraceparent(batch: readonly QueuedCall[]): string | undefined {
   return batch.every(({ trace }) => trace?.traceparent.includes(id)) ? first : undefined;
 }
 
-function mayHaveHadEffect(answer: BatchAnswer | undefined): boolean {
-  return answer === undefined || answer.ok || answer.unknownOutcome;
+function mayHaveHadEffect(response: BatchCallResult | undefined): boolean {
+  return response === undefined || response.ok || response.unknownOutcome;
 }
 
-function batchItemResult(answer: BatchAnswer | undefined): AttemptResult {
-  if (answer === undefined) return failed("INTERNAL", "Cannot read the gateway's answer", true);
-  if (answer.ok) return { kind: "ok", payload: answer.bytes };
-  return failed(errorCodeOf(answer.code), answer.message, answer.unknownOutcome, answer);
+function batchItemResult(response: BatchCallResult | undefined): AttemptResult {
+  if (response === undefined) return failed("INTERNAL", "Cannot read the gateway's answer", true);
+  if (response.ok) return { kind: "ok", payload: response.bytes };
+  return failed(errorCodeOf(response.code), response.message, response.unknownOutcome, response);
 }

@@ -42,7 +42,7 @@ export interface CallSenderDependencies {
   readonly spans: ClientSpans;
   readonly policy: CallPolicy;
   /** Called with one response of each batch. Its header has the cluster id and the store's revision. */
-  readonly answered: (response: Uint8Array) => void;
+  readonly onResponse: (response: Uint8Array) => void;
   readonly isClosed: () => boolean;
   /** Returns a promise that a new write must wait for before it is sent, or `undefined` if there is none. */
   readonly beforeWrite: () => Promise<void> | undefined;
@@ -83,12 +83,12 @@ export class CallSender {
   constructor(options: CallSenderOptions, dependencies: CallSenderDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
-    const { transport, scheduler, answered, login } = dependencies;
+    const { transport, scheduler, onResponse: responded, login } = dependencies;
     this.#batcher = new CallBatcher(
       options.subjects.api("kv", "batch"),
       transport,
       scheduler,
-      answered,
+      responded,
       this.#sequencer,
       login,
     );

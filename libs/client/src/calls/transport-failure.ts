@@ -77,7 +77,7 @@ const JETSTREAM_ACK_BYTES_MAX = 1024;
 const OPENING_BRACE = 0x7b;
 
 /** Returns the name of the JetStream stream that has answered in place of a service, if one has. */
-export function answeringStreamOf(result: RequestResult): string | undefined {
+export function findInterceptingStream(result: RequestResult): string | undefined {
   if (result.kind !== "answer" || result.payload[0] !== OPENING_BRACE) return undefined;
   return JETSTREAM_ACK.exec(textOf(result.payload.subarray(0, JETSTREAM_ACK_BYTES_MAX)))?.[1];
 }
@@ -93,7 +93,7 @@ export function attemptResultOf(result: RequestResult, subject?: string): Attemp
 function convertResult(result: RequestResult, subject: string | undefined): AttemptResult {
   switch (result.kind) {
     case "answer": {
-      const stream = answeringStreamOf(result);
+      const stream = findInterceptingStream(result);
       if (stream !== undefined) {
         const message =
           `Cannot read the answer: the JetStream stream "${stream}" has answered first, because it covers the cluster's subjects or inboxes. ` +

@@ -40,7 +40,7 @@ import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session
 import type { OutageWarning } from "./outage-warning";
 import { QuotaError } from "./quota-error";
 import { isTemporary } from "./repeat";
-import { answeringStreamOf, attemptResultOf, SUBSCRIPTION_REFUSED, type Requests } from "./transport-failure";
+import { findInterceptingStream, attemptResultOf, SUBSCRIPTION_REFUSED, type Requests } from "./transport-failure";
 
 export interface WatchConnectionOptions {
   /** The flow of the fan-out's fair queue that this stream belongs to: the client, and its connection. Set by a gateway. */
@@ -381,7 +381,7 @@ export class WatchConnection {
     const failure = attemptResultOf(result);
     if (refused === undefined || failure.kind === "ok") return false;
     // A watch that has worked before keeps retrying until the operator has corrected the JetStream stream that intercepts its requests.
-    if (this.#hasWorked && answeringStreamOf(result) !== undefined) return false;
+    if (this.#hasWorked && findInterceptingStream(result) !== undefined) return false;
     const error = callError(failure.code, failure, "definite");
     const isPermanent = result.kind === "answer" && !isTemporary(error) && this.#isLastAttempt(error);
     if (!(error instanceof AccessError) && !isPermanent) return false;

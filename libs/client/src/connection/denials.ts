@@ -12,7 +12,7 @@ export class Denials {
   /** While `connect` discovers the cluster, denied subjects are collected here and not reported: the application didn't make those requests. */
   collected: Set<string> | undefined;
   /** The explanation for failing calls, set by `connect` if the broker had only other clusters. It applies until the cluster has responded. */
-  whyNobodyAnswers: string | undefined;
+  missingClusterMessage: string | undefined;
   /** Why the last login has failed. */
   whyLoginFails: string | undefined;
   /** Returns true if a denial belongs to a probe of the library. Such a denial is not reported either. */
@@ -36,7 +36,7 @@ export class Denials {
     // A denial doesn't identify its request. With fewer denials than requests, one request may have passed before the permissions changed.
     if (pending.denials < pending.ends.size) return;
     const message = `the broker doesn't let this connection send to ${subject}: its user lacks the permission, or the cluster has another name`;
-    const hint = this.#respondedSubjects.size === 0 && this.whyNobodyAnswers ? `. ${this.whyNobodyAnswers}` : "";
+    const hint = this.#respondedSubjects.size === 0 && this.missingClusterMessage ? `. ${this.missingClusterMessage}` : "";
     for (const end of [...pending.ends]) end(refusal("PERMISSION_DENIED", message + hint));
   };
 
@@ -60,7 +60,7 @@ export class Denials {
           if (result.kind === "answer") this.#respondedSubjects.add(subject);
           // The denials so far may be this request's.
           else pending.denials = 0;
-          const why = this.#respondedSubjects.size === 0 ? this.whyNobodyAnswers : undefined;
+          const why = this.#respondedSubjects.size === 0 ? this.missingClusterMessage : undefined;
           end(result.kind === "no-responders" && why !== undefined ? refusal("UNAVAILABLE", why) : result);
         });
         pending.ends.add(end);

@@ -107,7 +107,7 @@ class ClusterSearch {
     const reportMissing = (others: string): void => {
       const message = `There was no cluster "${cluster}" on the broker when this client connected. ${others}`;
       if (checkCluster === true) throw new UnknownClusterError("NOT_FOUND", message, clusters);
-      this.connected.denials.whyNobodyAnswers = message;
+      this.connected.denials.missingClusterMessage = message;
     };
     if (clusters.length > 0 && !clusters.includes(cluster))
       reportMissing(`There were: ${clusters.join(", ")}`);
@@ -120,7 +120,7 @@ class ClusterSearch {
     if (!this.isInboxDenied || (credentials !== undefined && secrecy() !== undefined)) return cluster;
     throw invalidArgument(
       `The broker doesn't let this connection receive answers at ${inboxPrefix}.>. Is "${cluster}" the cluster's name? ` +
-        `A connection of your own that logs in needs the inboxPrefix of its user: quorate.${cluster}.inbox.USER. ${denials.whyNobodyAnswers ?? ""}`.trim(),
+        `A connection of your own that logs in needs the inboxPrefix of its user: quorate.${cluster}.inbox.USER. ${denials.missingClusterMessage ?? ""}`.trim(),
     );
   }
 

@@ -69,7 +69,7 @@ describe("Informer", () => {
     const bench = new InformerBench();
     bench.store.fanout(1);
     for (let at = 0; at < 40; at += 1) bench.store.put(`/${at}`, "large");
-    bench.store.answerKeysMax = 20;
+    bench.store.responseKeysMax = 20;
     await using informer = bench.informer({ pageKeys: 64 });
     await bench.settled(informer.synced);
     expect(bench.store.ranges.map(({ limit }) => limit)).toEqual([64, 32, 16, 16, 16]);

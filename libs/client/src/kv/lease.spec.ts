@@ -8,7 +8,7 @@ class Bench implements LeaseCalls {
   readonly time = new VirtualTime();
   readonly renewedAt: number[] = [];
   revocations = 0;
-  answer: () => Promise<LeaseRenewal> = () => Promise.resolve({ id: 7n, ttlSeconds: 9 });
+  respond: () => Promise<LeaseRenewal> = () => Promise.resolve({ id: 7n, ttlSeconds: 9 });
   revoked: () => Promise<void> = () => Promise.resolve();
 
   hold(): Lease {
@@ -17,7 +17,7 @@ class Bench implements LeaseCalls {
 
   keepAliveOnce(): Promise<LeaseRenewal> {
     this.renewedAt.push(this.time.now());
-    return this.answer();
+    return this.respond();
   }
 
   revoke(): Promise<void> {
@@ -49,7 +49,7 @@ describe("Lease", () => {
   it("is lost when the cluster reports that it doesn't exist", async () => {
     const bench = new Bench();
     const lease = bench.hold();
-    bench.answer = () => Promise.resolve({ id: 7n, ttlSeconds: 0 });
+    bench.respond = () => Promise.resolve({ id: 7n, ttlSeconds: 0 });
     await bench.pass(3100);
     expect(lease.lost.reason).toBeInstanceOf(LeaseLostError);
     expect(String(lease.lost.reason)).toContain("it has expired or was revoked");
@@ -61,7 +61,7 @@ describe("Lease", () => {
     const bench = new Bench();
     const lease = bench.hold();
     await bench.pass(3000);
-    bench.answer = unavailable;
+    bench.respond = unavailable;
     await bench.pass(8900);
     expect(lease.lost.aborted).toBe(false);
     expect(bench.renewedAt.length).toBeGreaterThan(8);
@@ -72,7 +72,7 @@ describe("Lease", () => {
   it("is lost in time even if a renewal gets no response", async () => {
     const bench = new Bench();
     const lease = bench.hold();
-    bench.answer = () => new Promise(() => undefined);
+    bench.respond = () => new Promise(() => undefined);
     await bench.pass(8900);
     expect(lease.lost.aborted).toBe(false);
     await bench.pass(200);
@@ -82,11 +82,11 @@ describe("Lease", () => {
   it("counts the TTL and the next renewal from the time a renewal was sent", async () => {
     const bench = new Bench();
     const lease = bench.hold();
-    bench.answer = () =>
+    bench.respond = () =>
       new Promise((resolve) => void bench.time.setTimer(2000, () => resolve({ id: 7n, ttlSeconds: 9 })));
     await bench.pass(5100); // sent at 3000, answered at 5000
     expect(lease.remainingMs).toBe(6900);
-    bench.answer = unavailable;
+    bench.respond = unavailable;
     await bench.pass(6800);
     expect(bench.renewedAt.slice(0, 2)).toEqual([3000, 6000]);
     expect(lease.lost.aborted).toBe(false);

@@ -4,7 +4,7 @@ import {
   encodeBatchResponse,
   etcdserverpb,
   parseClusterName,
-  type BatchAnswer,
+  type BatchCallResult,
 } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../transport/testing/memory-network";
 import type { InboundMessage } from "@quorate/transport";
@@ -42,15 +42,15 @@ class GuardedCluster {
     this.fanout.refusalOf = (token) => this.#refusalOf(token);
     this.gateway.subscribe(subjects.api("auth", "authenticate"), (message) => this.#authenticate(message));
     this.gateway.subscribe(subjects.api("kv", "batch"), ({ payload, reply, headers }) => {
-      const answers = decodeBatchRequest(copyOf(payload)).map(() =>
-        this.#answerTo(headers?.["Authorization"]),
+      const responses = decodeBatchRequest(copyOf(payload)).map(() =>
+        this.#respondTo(headers?.["Authorization"]),
       );
-      this.gateway.publish(reply!, encodeBatchResponse(answers));
+      this.gateway.publish(reply!, encodeBatchResponse(responses));
     });
     this.gateway.subscribe(subjects.api("lease", "revoke"), ({ reply, headers }) => {
-      const answer = this.#answerTo(headers?.["Authorization"]);
-      if (answer.ok) this.gateway.publish(reply!, answer.bytes);
-      else this.#refuse(reply!, answer.message);
+      const response = this.#respondTo(headers?.["Authorization"]);
+      if (response.ok) this.gateway.publish(reply!, response.bytes);
+      else this.#refuse(reply!, response.message);
     });
   }
 
@@ -90,7 +90,7 @@ class GuardedCluster {
     if (this.shortTokens-- > 0) this.endTokens();
   }
 
-  #answerTo(token: string | undefined): BatchAnswer {
+  #respondTo(token: string | undefined): BatchCallResult {
     const message = this.#refusalOf(token);
     if (message !== undefined) return { ok: false, code: 3, message, unknownOutcome: false };
     this.carriedOut += 1;

@@ -182,7 +182,7 @@ export class Login implements RequestLogin {
         writes: false,
         timeoutMs,
         signal: undefined,
-        decode: (answer) => decodeMessage("AuthenticateResponse", AuthenticateResponse, answer).token,
+        decode: (response) => decodeMessage("AuthenticateResponse", AuthenticateResponse, response).token,
       },
       {
         clock: this.clock,

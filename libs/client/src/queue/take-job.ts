@@ -34,10 +34,10 @@ type RunOperations = (...operations: Operation[]) => Promise<{ revision: number;
 export async function takeJob(ready: ReadyJob, lease: WorkerLease, context: QueueContext): Promise<Taken> {
   const { client, keys, looseEnds } = context;
   try {
-    const answer = await commit(client, keys.take(ready, lease.id), { ...step(), signal: looseEnds.closed });
-    if (!answer.succeeded)
-      return countOf(answer.results[0]) > 0 ? { isGone: false, isPaused: true } : { isGone: true };
-    return { isGone: true, job: new Job(parseTakeResults(answer.results, answer.revision, ready), lease, context) };
+    const response = await commit(client, keys.take(ready, lease.id), { ...step(), signal: looseEnds.closed });
+    if (!response.succeeded)
+      return countOf(response.results[0]) > 0 ? { isGone: false, isPaused: true } : { isGone: true };
+    return { isGone: true, job: new Job(parseTakeResults(response.results, response.revision, ready), lease, context) };
   } catch (error) {
     if (hasHadNoEffect(error)) return handleRejectedTake(error as QuorateError, ready, lease, context);
   }
@@ -75,8 +75,8 @@ async function handleRejectedTake(
   // Somebody may have deleted the payload, and left the rest of the job.
   const conditions = [compare.missing(keys.of("jobs", id))];
   const plan = { conditions, then: [operation.delete(keys.of("ready", id))], otherwise: [] };
-  const answer = await commit(client, plan, { signal: looseEnds.closed }).catch(() => undefined);
-  return answer?.succeeded === true ? { isGone: true } : { isGone: false, error };
+  const response = await commit(client, plan, { signal: looseEnds.closed }).catch(() => undefined);
+  return response?.succeeded === true ? { isGone: true } : { isGone: false, error };
 }
 
 /** Finds out whether a take whose response was lost has got its job. */

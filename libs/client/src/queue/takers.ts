@@ -257,31 +257,31 @@ export class Takers {
   /** Reads the oldest ready jobs, after it has made the abandoned ones ready, and the delayed ones whose time has come. */
   async #readReady(limit: number, signal: AbortSignal): Promise<ReadyJobs | { readonly pausedAt: number }> {
     const { clock, keys, wallClock } = this.context;
-    let answer = await this.#read(limit, signal);
-    if (countOf(answer.results[5]) > 0) return { pausedAt: answer.revision };
+    let response = await this.#read(limit, signal);
+    if (countOf(response.results[5]) > 0) return { pausedAt: response.revision };
     try {
-      if (await wakeDueJobs(keysRead(answer.results[3]), this.context, signal))
-        answer = await this.#read(limit, signal);
+      if (await wakeDueJobs(keysRead(response.results[3]), this.context, signal))
+        response = await this.#read(limit, signal);
       // Another worker may die meanwhile, and the watch begins only after the last read.
-      const nestedCount = (): number => keys.nestedCountOf(foundIn(answer.results[4]));
-      while (this.#shouldRequeueAbandoned(abandonedCount(answer.results) - nestedCount())) {
+      const nestedCount = (): number => keys.nestedCountOf(foundIn(response.results[4]));
+      while (this.#shouldRequeueAbandoned(abandonedCount(response.results) - nestedCount())) {
         await returnAbandoned(nestedCount() > 0, this.context, signal);
-        answer = await this.#read(limit, signal);
+        response = await this.#read(limit, signal);
       }
     } catch (error) {
       // A quota may leave no space for the key in `ready`. Finishing the other jobs frees space.
-      if (!isExhausted(error) || keysRead(answer.results[1]).length === 0) throw error;
+      if (!isExhausted(error) || keysRead(response.results[1]).length === 0) throw error;
     }
-    const [next] = keysRead(answer.results[3]);
+    const [next] = keysRead(response.results[3]);
     const dueInMs = Math.min(
       next === undefined ? Infinity : keys.delayOf(next).untilMs - wallClock(),
       (this.#graceUntil ?? Infinity) - clock.now(),
     );
-    const ready = keysRead(answer.results[1]).map((key) => keys.readyJobOf(key));
+    const ready = keysRead(response.results[1]).map((key) => keys.readyJobOf(key));
     const read = {
       ready,
-      isComplete: ready.length === countOf(answer.results[1]),
-      revision: answer.revision,
+      isComplete: ready.length === countOf(response.results[1]),
+      revision: response.revision,
       dueInMs,
     };
     this.#watch.follow(read);
@@ -319,7 +319,7 @@ export class Takers {
       const jobsMax = limit + 2 * this.#readySuspectCount;
       const first = operation.range(keys.all("ready"), { limit: jobsMax });
       const sentAt = clock.now();
-      const answer = await client
+      const response = await client
         .txn()
         .then(
           keys.count("jobs"),
@@ -331,8 +331,8 @@ export class Takers {
         )
         .commit({ signal });
       if (clock.now() - sentAt > (ttlSeconds * 1000) / 2) this.#recordOutage();
-      this.#readySuspectCount = keysRead(answer.results[1]).filter(({ text }) => text === CRASH_SUSPECT).length;
-      if (this.#readySuspectCount < jobsMax) return answer;
+      this.#readySuspectCount = keysRead(response.results[1]).filter(({ text }) => text === CRASH_SUSPECT).length;
+      if (this.#readySuspectCount < jobsMax) return response;
     }
   }
 

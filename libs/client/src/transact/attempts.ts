@@ -184,9 +184,9 @@ export class Attempts<T> {
       .txn()
       .if(...scope.plan.conditions)
       .then(outside(operation.get(speculation.keyValue.key, { countOnly: true })));
-    const answer = await check.commit({ ...step(), signal: this.options.signal }).catch(() => undefined);
-    if (answer?.succeeded === true) scope.header = answer.header;
-    return answer?.succeeded === true;
+    const response = await check.commit({ ...step(), signal: this.options.signal }).catch(() => undefined);
+    if (response?.succeeded === true) scope.header = response.header;
+    return response?.succeeded === true;
   }
 
   /** Waits for the write that a speculative read depends on. Its revision then becomes that of the function's reads. */

@@ -97,15 +97,15 @@ export async function commitWithKnownOutcome(
   const { isUnchanged, holds, put, get } = markerOperations(marker);
   const plan = typeof planOrBuilder === "function" ? planOrBuilder(marker, holds(attemptId)) : planOrBuilder;
   try {
-    const answer = await client
+    const response = await client
       .txn()
       .if(...plan.conditions, isUnchanged)
       .then(...plan.then, put(attemptId))
       .else(...plan.otherwise, get)
       .commit({ ...step(options.attempts), signal: options.signal });
-    const result = { ...answer, results: answer.results.slice(0, -1) };
-    if (answer.succeeded) marker.revision = answer.revision;
-    else if ((lastReadKey(answer)?.modRevision ?? 0) !== marker.revision) {
+    const result = { ...response, results: response.results.slice(0, -1) };
+    if (response.succeeded) marker.revision = response.revision;
+    else if ((lastReadKey(response)?.modRevision ?? 0) !== marker.revision) {
       markers.deleted(marker);
       return { kind: "never" };
     }
@@ -162,21 +162,21 @@ async function resolveUnknownOutcome(
   const { isUnchanged, put, get } = markerOperations(marker);
   const fenceValue = `not ${attemptId}`;
   const fence = client.txn().if(isUnchanged).then(put(fenceValue)).else(get);
-  let answer: TransactionResult;
+  let response: TransactionResult;
   try {
     const commit = (attempts: number): Promise<TransactionResult> =>
       fence.commit({ ...step(attempts), signal });
-    answer = await repeat(commit, { clock, signal, forMs: decideMs });
+    response = await repeat(commit, { clock, signal, forMs: decideMs });
   } catch {
     throw cause;
   }
-  const markerKey = lastReadKey(answer);
+  const markerKey = lastReadKey(response);
   // Somebody else has deleted or changed the marker, before the transaction or after it.
-  if (!answer.succeeded && markerKey?.text !== attemptId && markerKey?.text !== fenceValue) {
+  if (!response.succeeded && markerKey?.text !== attemptId && markerKey?.text !== fenceValue) {
     markers.deleted(marker);
     throw cause;
   }
-  const fencedAt = markerKey?.modRevision ?? answer.revision;
+  const fencedAt = markerKey?.modRevision ?? response.revision;
   let appliedAt = markerKey?.text === attemptId ? markerKey.modRevision : undefined;
   if (appliedAt === undefined && marker.revision === 0) {
     const deadline = { signal, timeoutMs: Math.min(decideMs, DEFAULT_RESOLVE_TIMEOUT_MS) };
@@ -187,7 +187,7 @@ async function resolveUnknownOutcome(
   marker.revision = fencedAt;
   markers.giveBack(marker);
   if (appliedAt === undefined) return { kind: "never" };
-  return { kind: "applied", header: { ...answer.header, revision: appliedAt } };
+  return { kind: "applied", header: { ...response.header, revision: appliedAt } };
 }
 
 /**

@@ -84,13 +84,13 @@ describe("QuorateClient.watch", () => {
   it("has only a few requests under way for thousands of watches, also if no response comes", async () => {
     const bench = new Bench();
     const fanout = bench.fanout(1, 10);
-    [fanout.answersOpen, fanout.deliversLate] = [false, true];
+    [fanout.responsesOpen, fanout.deliversLate] = [false, true];
     const watches = Array.from({ length: 2000 }, (_, at) => bench.client.watch(`key${at}`));
     bench.time.advance(20);
     expect(fanout.wanted).toHaveLength(128);
     bench.time.advance(50);
     expect(fanout.wanted).toHaveLength(256);
-    [fanout.answersOpen, fanout.deliversLate] = [true, false];
+    [fanout.responsesOpen, fanout.deliversLate] = [true, false];
     await bench.settled(Promise.all(watches.map(({ started }) => started)));
     bench.time.advance(2000);
     expect(fanout.wanted).toHaveLength(2000);
@@ -111,16 +111,16 @@ describe("QuorateClient.watch", () => {
       message: "full",
       unknownOutcome: false,
     });
-    let answers = true;
+    let responses = true;
     full.subscribe(subjects.api("watch", "create"), ({ reply }) => {
-      if (answers) full.publish(reply!, new Uint8Array(), { headers });
+      if (responses) full.publish(reply!, new Uint8Array(), { headers });
     });
     const fresh = client.watch("b");
     time.advance(1100);
-    answers = false;
+    responses = false;
     time.advance(11_000);
     expect(fresh.isEnded).toBe(false);
-    answers = true;
+    responses = true;
     time.advance(2100);
     expect([fresh.isEnded, working.isEnded]).toEqual([true, false]);
     await expect(fresh.started).rejects.toThrow("full");
@@ -187,7 +187,7 @@ describe("QuorateClient.watch", () => {
   it("sends heartbeats even if the response to the open request was lost", async () => {
     const bench = new Bench();
     const fanout = bench.fanout(1, 10);
-    fanout.answersOpen = false;
+    fanout.responsesOpen = false;
     const watch = bench.client.watch(prefix("a"));
     await bench.settled(watch.started); // the delivery has shown which fan-out serves the stream
     bench.time.advance(60_000);
@@ -263,13 +263,13 @@ describe("a new watch", () => {
     const bench = new RecipeBench();
     const client = bench.client("client");
     const open = jest.spyOn(bench.cluster.fanout.hub, "open").mockReturnValue();
-    bench.cluster.fanout.answersOpen = false;
+    bench.cluster.fanout.responsesOpen = false;
     const watch = client.watch("k");
     await bench.settled(client.put("k", "after"));
     await bench.pass(15_000);
     expect(warnings()).toEqual([expect.stringContaining("A watch has not been served for 10 s")]);
     open.mockRestore();
-    bench.cluster.fanout.answersOpen = true;
+    bench.cluster.fanout.responsesOpen = true;
     expect((await bench.settled(watch.next())).value?.keyValue.text).toBe("after");
   });
 

@@ -51,7 +51,7 @@ describe("Http2Connection", () => {
     });
   }
 
-  async function answerOf(stream: ClientHttp2Stream): Promise<Buffer> {
+  async function responseOf(stream: ClientHttp2Stream): Promise<Buffer> {
     const chunks: Buffer[] = [];
     stream.on("data", (chunk: Buffer) => chunks.push(chunk));
     await once(stream, "end");
@@ -74,12 +74,12 @@ describe("Http2Connection", () => {
           const session = client({ initialWindowSize });
           const small = initialWindowSize === 1; // one frame for each byte is slow
           const sent = sizes.map((size, at) => Buffer.alloc(small ? size % 50 : size, at + 1));
-          const answers = sent.map((bytes) => {
+          const responses = sent.map((bytes) => {
             const stream = session.request({ ":method": "POST" });
             stream.end(bytes);
-            return answerOf(stream);
+            return responseOf(stream);
           });
-          expect((await Promise.all(answers)).map((answer, at) => answer.equals(sent[at]!))).not.toContain(
+          expect((await Promise.all(responses)).map((response, at) => response.equals(sent[at]!))).not.toContain(
             false,
           );
           session.destroy();
@@ -97,7 +97,7 @@ describe("Http2Connection", () => {
     const session = client();
     const stream = session.request({ ":method": "GET" });
     const closed = once(stream, "close");
-    expect(String(await answerOf(stream))).toBe("all");
+    expect(String(await responseOf(stream))).toBe("all");
     await closed;
     expect(stream.rstCode).toBe(ErrorCode.NO_ERROR);
     session.destroy();
@@ -141,7 +141,7 @@ describe("Http2Connection", () => {
     const stream = session.request({ ":method": "POST" });
     await once(stream, "response");
     expect(writes).toBeLessThan(100);
-    expect(await answerOf(stream)).toHaveLength(100 * 50_000);
+    expect(await responseOf(stream)).toHaveLength(100 * 50_000);
     session.destroy();
   });
 
@@ -161,9 +161,9 @@ describe("Http2Connection", () => {
       };
       const session = client({ initialWindowSize: 2 ** 30 });
       session.once("connect", () => session.setLocalWindowSize(2 ** 30));
-      const answer = await answerOf(session.request({ ":method": "POST" }, { endStream: true }));
+      const response = await responseOf(session.request({ ":method": "POST" }, { endStream: true }));
       const spoilt = Array.from({ length: count }, (_, number) =>
-        answer.subarray(number * bytes, (number + 1) * bytes).equals(Buffer.alloc(bytes, number)),
+        response.subarray(number * bytes, (number + 1) * bytes).equals(Buffer.alloc(bytes, number)),
       ).indexOf(false);
       expect(spoilt).toBe(-1);
       session.destroy();
@@ -220,7 +220,7 @@ describe("Http2Connection", () => {
     call.on("wantTrailers", () => call.sendTrailers({}));
     call.respond(HEADERS);
     call.end(Buffer.from("last words"));
-    expect(String(await answerOf(stream))).toBe("last words");
+    expect(String(await responseOf(stream))).toBe("last words");
     await once(session, "close");
   });
 

@@ -97,7 +97,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   #isClosing = false;
   #isClosed = false;
   #receivedAt: Instant;
-  #answerFrames = 0;
+  #responseFrames = 0;
   #sentBytes = 0;
 
   constructor(
@@ -156,8 +156,8 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   }
 
   /** The number of frames that were sent for responses. */
-  get answerFrames(): number {
-    return this.#answerFrames;
+  get responseFrames(): number {
+    return this.#responseFrames;
   }
 
   /**
@@ -205,7 +205,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   // Called by the streams.
 
   sendHeaders(stream: Http2Stream, headers: OutgoingHttpHeaders, isEnd: boolean): void {
-    this.#answerFrames += 1;
+    this.#responseFrames += 1;
     let block = encodeHeaders(headers);
     if (!this.#hasSentHeaders) {
       this.#hasSentHeaders = true;
@@ -229,7 +229,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
       stream.sendWindow -= part.length;
       this.#sendWindow -= part.length;
       this.#sentBytes += part.length;
-      this.#answerFrames += 1;
+      this.#responseFrames += 1;
       this.#output.frame(FrameType.DATA, 0, stream.id, part, sent);
     });
     if (isEmpty) stream.drained();
@@ -431,8 +431,8 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
 
   /** Sends `100 Continue` to a client that waits for it before it sends the body. */
   #sendContinue(stream: Http2Stream, headers: IncomingHttpHeaders): void {
-    const isAnswered = stream.headersSent || stream.closed;
-    if (!isAnswered && headers.expect?.toLowerCase() === "100-continue")
+    const hasResponse = stream.headersSent || stream.closed;
+    if (!hasResponse && headers.expect?.toLowerCase() === "100-continue")
       this.sendHeaders(stream, CONTINUE, false);
   }
 

@@ -15,7 +15,7 @@ describe("encodeHeaders", () => {
     headersMs: 60_000,
   };
   let server: Server;
-  let answer: OutgoingHttpHeaders = {};
+  let response: OutgoingHttpHeaders = {};
   const connections: Http2Connection[] = [];
 
   beforeAll(async () => {
@@ -23,7 +23,7 @@ describe("encodeHeaders", () => {
       const connection = new Http2Connection(limits, { socket, clock: systemClock, chunks: new ChunkPool() });
       connection.on("stream", (stream: Http2Stream) => {
         stream.on("wantTrailers", () => stream.sendTrailers({ "X-Trailer": "t" }));
-        stream.respond(answer);
+        stream.respond(response);
         stream.end(Buffer.from("text"));
       });
       connections.push(connection);
@@ -57,7 +57,7 @@ describe("encodeHeaders", () => {
   it.each([0, 1, 100, 4095, 4096, 65_536])(
     "RFC 7541, 4.2: obeys a client whose table has %d bytes, also if it changes later",
     async (bytes) => {
-      answer = { ":status": 200, "x-a": "b" };
+      response = { ":status": 200, "x-a": "b" };
       const session = client(bytes);
       for (const next of [undefined, 0, 4096, 50, 10_000, 7]) {
         if (next !== undefined)
@@ -69,7 +69,7 @@ describe("encodeHeaders", () => {
   );
 
   it("RFC 9113, 8.2 and 8.3: sends what an HTTP/1 handler sets in a form that HTTP/2 allows", async () => {
-    answer = {
+    response = {
       "Content-Type": "text/plain",
       Connection: "close",
       "Transfer-Encoding": "chunked",
@@ -88,7 +88,7 @@ describe("encodeHeaders", () => {
   });
 
   it("RFC 9113, 8.1.1: leaves out the body of the response to HEAD", async () => {
-    answer = { ":status": 200, "content-length": 4 };
+    response = { ":status": 200, "content-length": 4 };
     const [headers, body] = await get(client(), "HEAD");
     expect([headers, body]).toEqual([expect.objectContaining({ "content-length": "4" }), ""]);
   });

@@ -35,7 +35,7 @@ const windowUpdate = (stream: number, bytes: number): Buffer =>
 const CHECK = frame(PING, 0, 0, "Alive???");
 const ALIVE = "PING Alive??? ack";
 
-const answer = (stream: Http2Stream): void => {
+const respond = (stream: Http2Stream): void => {
   stream.respond({ ":status": 200 });
   stream.end(Buffer.alloc(3));
 };
@@ -93,8 +93,8 @@ describe("Http2Connection and RFC 9113", () => {
     ["8.4 PUSH_PROMISE", "PROTOCOL_ERROR", [OPEN, frame(PUSH_PROMISE, 4, 1, "1234")]],
   ])("%s is a connection error: %s", async (_what, code, frames) => {
     const client = new RawClient();
-    const answers = await client.begin(...frames, CHECK);
-    expect(answers).toEqual([expect.stringMatching(`^GOAWAY [0135] ${code}$`)]);
+    const responses = await client.begin(...frames, CHECK);
+    expect(responses).toEqual([expect.stringMatching(`^GOAWAY [0135] ${code}$`)]);
     await client.closed();
   });
 
@@ -103,8 +103,8 @@ describe("Http2Connection and RFC 9113", () => {
     ["no SETTINGS frame", Buffer.concat([PREFACE, CHECK])],
     ["a confirmation of settings in place of settings", Buffer.concat([PREFACE, frame(SETTINGS, ACK, 0)])],
   ])("3.4 %s is a connection error, and the server's settings still come first", async (_what, bytes) => {
-    const answers = await new RawClient().send(bytes);
-    expect([answers[0], answers.at(-1)]).toEqual(["SETTINGS 0", "GOAWAY 0 PROTOCOL_ERROR"]);
+    const responses = await new RawClient().send(bytes);
+    expect([responses[0], responses.at(-1)]).toEqual(["SETTINGS 0", "GOAWAY 0 PROTOCOL_ERROR"]);
   });
 
   it.each<[string, Buffer[], string[]]>([
@@ -169,8 +169,8 @@ describe("Http2Connection and RFC 9113", () => {
   ])("%s makes a request malformed", async (_what, fields) => {
     const requests: unknown[] = [];
     const client = new RawClient((_stream, request) => requests.push(request));
-    const answers = await client.begin(headers(1, END_STREAM, fields), CHECK);
-    expect(answers).toEqual(["HEADERS 1 400", "RST_STREAM 1 PROTOCOL_ERROR", ALIVE]);
+    const responses = await client.begin(headers(1, END_STREAM, fields), CHECK);
+    expect(responses).toEqual(["HEADERS 1 400", "RST_STREAM 1 PROTOCOL_ERROR", ALIVE]);
     expect(requests).toEqual([]);
   });
 
@@ -189,8 +189,8 @@ describe("Http2Connection and RFC 9113", () => {
       const client = new RawClient((stream) => {
         stream.on("end", () => events.push("end")).on("close", () => events.push("close"));
       });
-      const answers = await client.begin(...frames, CHECK);
-      expect(answers).toEqual(["HEADERS 1 400", "RST_STREAM 1 PROTOCOL_ERROR", ALIVE]);
+      const responses = await client.begin(...frames, CHECK);
+      expect(responses).toEqual(["HEADERS 1 400", "RST_STREAM 1 PROTOCOL_ERROR", ALIVE]);
       expect(events).toEqual(["close"]);
     },
   );
@@ -210,8 +210,8 @@ describe("Http2Connection and RFC 9113", () => {
     ["6.9 WINDOW_UPDATE on a closed stream", [OPEN, RESET, windowUpdate(1, 1), windowUpdate(1, 0)]],
     ["8.2.2 TE: trailers", [headers(1, END_STREAM, withField("te", "trailers"))]],
   ])("%s: accepted", async (_what, frames) => {
-    const answers = await new RawClient().begin(...frames, CHECK);
-    expect(answers.filter((line) => line !== "SETTINGS 0 ack")).toEqual([ALIVE]);
+    const responses = await new RawClient().begin(...frames, CHECK);
+    expect(responses.filter((line) => line !== "SETTINGS 0 ack")).toEqual([ALIVE]);
   });
 
   it("4.2 accepts frames of 16,384 bytes", async () => {
@@ -239,7 +239,7 @@ describe("Http2Connection and RFC 9113", () => {
   });
 
   it("5.1 ignores what a client sends before it knows that its stream has ended", async () => {
-    const client = new RawClient(answer);
+    const client = new RawClient(respond);
     const begun = await client.begin(OPEN);
     expect(begun).toEqual(["HEADERS 1 200", "DATA 1 3", "DATA 1 0 end"]);
     const trailers = headers(1, END_STREAM, [["a", "b"]]);
@@ -250,14 +250,14 @@ describe("Http2Connection and RFC 9113", () => {
     let stream: Http2Stream | undefined;
     const client = new RawClient((opened) => (stream = opened));
     await client.begin(OPEN, RESET);
-    answer(stream!);
+    respond(stream!);
     stream!.sendTrailers({ a: "b" });
     stream!.reset(ErrorCode.CANCEL);
     expect(await client.received()).toEqual([]);
   });
 
   it("5.4.2 sends no RST_STREAM on a stream that has ended", async () => {
-    const client = new RawClient(answer);
+    const client = new RawClient(respond);
     expect(await client.begin(WHOLE)).toEqual(["HEADERS 1 200", "DATA 1 3", "DATA 1 0 end"]);
     await client.send(headers(3, 0), data(1, END_STREAM, 3), headers(5, 0), frame(RST_STREAM, 0, 5, "1234"));
     client.time.advance(1000);
@@ -275,9 +275,9 @@ describe("Http2Connection and RFC 9113", () => {
       1,
       Buffer.concat([Buffer.of(255), Buffer.from("text"), Buffer.alloc(255)]),
     );
-    const answers = await client.begin(OPEN, ...Array.from({ length: 400 }, () => padded));
+    const responses = await client.begin(OPEN, ...Array.from({ length: 400 }, () => padded));
     expect(received).toEqual(Array(400).fill("text"));
-    expect(answers.filter((line) => line.startsWith("WINDOW_UPDATE 1"))).toHaveLength(2);
+    expect(responses.filter((line) => line.startsWith("WINDOW_UPDATE 1"))).toHaveLength(2);
   });
 
   it("6.2 joins HEADERS with padding and priority, and CONTINUATION", async () => {
@@ -294,10 +294,10 @@ describe("Http2Connection and RFC 9113", () => {
   });
 
   it("6.5.3 applies settings in their order, then confirms them", async () => {
-    const client = new RawClient(answer);
+    const client = new RawClient(respond);
     const ids = [1, 2].map((value) => settingsPayload({ [Setting.INITIAL_WINDOW_SIZE]: value }));
-    const answers = await client.begin(frame(SETTINGS, 0, 0, Buffer.concat(ids)), WHOLE);
-    expect(answers).toEqual(["HEADERS 1 200", "DATA 1 2"]);
+    const responses = await client.begin(frame(SETTINGS, 0, 0, Buffer.concat(ids)), WHOLE);
+    expect(responses).toEqual(["HEADERS 1 200", "DATA 1 2"]);
     expect(await client.send(setting(Setting.INITIAL_WINDOW_SIZE, 3))).toEqual([
       "SETTINGS 0 ack",
       "DATA 1 1",
@@ -310,7 +310,7 @@ describe("Http2Connection and RFC 9113", () => {
   });
 
   it("6.8 accepts requests that were sent before the client knew of the end, and no later ones", async () => {
-    const client = new RawClient(answer);
+    const client = new RawClient(respond);
     await client.begin();
     client.connection.close();
     expect(await client.received()).toEqual(["GOAWAY 2147483647 NO_ERROR", "PING \0\0\0\0\0\0\0\0"]);
@@ -322,7 +322,7 @@ describe("Http2Connection and RFC 9113", () => {
     ]);
     const unknown = [headers(5, 0), data(9, 0, 5), windowUpdate(5, 1), frame(RST_STREAM, 0, 5, "1234")];
     expect(await client.send(...unknown, CHECK)).toEqual([ALIVE]);
-    answer(slow!);
+    respond(slow!);
     expect(await client.received()).toContain("DATA 3 0 end");
     await client.closed();
   });
@@ -389,7 +389,7 @@ describe("Http2Connection and RFC 9113", () => {
   });
 
   it("10.5.1 answers 431 to headers above 64 KiB, and goes on", async () => {
-    const client = new RawClient(answer);
+    const client = new RawClient(respond);
     const large = fieldBlock([
       ...GET,
       ...Array.from({ length: 700 }, (): [string, string] => ["a", "b".repeat(99)]),

@@ -5,7 +5,7 @@ import { isEncryptedUrl, tlsOptionsOf, type TlsSettings } from "@quorate/options
 import { exportMetrics, MetricRegistry, METRICS_CONTENT_TYPE, PROCESS_FILES } from "@quorate/telemetry";
 import { TlsTermination, type TlsDependencies, type TlsOptions } from "@quorate/tls";
 import { registerProcessMetrics } from "./process-metrics";
-import { answer } from "../http-exchange";
+import { sendResponse } from "../http-exchange";
 import type { HealthCheck } from "./health-check";
 import { HttpAccess, type ConnectionHandler } from "../http-access";
 import { createHttp1Server } from "../http1-server";
@@ -87,7 +87,7 @@ export class PageServer implements AsyncDisposable {
       ...probePages("readyz", ready, registry),
       [
         "/metrics",
-        (_request, response) => answer(response, 200, METRICS_CONTENT_TYPE, utf8(registry.text())),
+        (_request, response) => sendResponse(response, 200, METRICS_CONTENT_TYPE, utf8(registry.text())),
       ],
     ]);
     const handler = new HttpAccess({ ownUrls: urls, isFixed: true }).guard(pageHandler(routes));

@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import type { MetricRegistry } from "@quorate/telemetry";
-import { answerJson, answerText, queryOf, type HttpHandler, type HttpResponse } from "../http-exchange";
+import { sendJson, sendPlainText, queryOf, type HttpHandler, type HttpResponse } from "../http-exchange";
 import type { HealthCheck } from "./health-check";
 
 /** `livez` asks whether to restart the process, `readyz` whether to send it requests. */
@@ -45,7 +45,7 @@ export function healthPage(
       checkHealth(queryOf(request), (reason, warning = "") => {
         (reason === undefined ? success : failures).value += 1;
         const body = { health: reason === undefined ? "true" : "false", reason: reason ?? warning };
-        answerJson(response, reason === undefined ? 200 : 503, utf8(JSON.stringify(body)));
+        sendJson(response, reason === undefined ? 200 : 503, utf8(JSON.stringify(body)));
       }),
   ];
 }
@@ -121,6 +121,6 @@ function sendProbeResult(
     return fault === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${fault}\n`;
   });
   const isHealthy = faults.every((fault) => fault === undefined);
-  if (!isHealthy) return answerText(response, 503, lines.join(""));
-  answerText(response, 200, verbose ? `${lines.join("")}ok\n` : "ok\n");
+  if (!isHealthy) return sendPlainText(response, 503, lines.join(""));
+  sendPlainText(response, 200, verbose ? `${lines.join("")}ok\n` : "ok\n");
 }

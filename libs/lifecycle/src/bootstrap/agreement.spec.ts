@@ -1,7 +1,7 @@
 import { IDENTITY } from "../../testing/starting-member";
-import type { AskedFounder, FounderAnswer } from "../facts";
+import type { AskedFounder, InitialMemberResponse } from "../facts";
 import { NO_RECORD } from "../record";
-import { decideFounding, founderAnswer, type FoundingDecision } from "./agreement";
+import { decideFounding, initialMemberResponse, type FoundingDecision } from "./agreement";
 
 const [A, B, C] = [1n, 2n, 3n];
 const NAMES = new Map([
@@ -10,14 +10,14 @@ const NAMES = new Map([
   [C, "c"],
 ]);
 
-const empty = (directoryId: string, ...without: bigint[]): FounderAnswer => ({
+const empty = (directoryId: string, ...without: bigint[]): InitialMemberResponse => ({
   kind: "empty",
   directoryId,
   without,
 });
 
 /** @param known The directories of the initial members when the cluster began. */
-function begun(known: Readonly<Record<string, string>> | undefined, revision = 6): FounderAnswer {
+function begun(known: Readonly<Record<string, string>> | undefined, revision = 6): InitialMemberResponse {
   const directories = new Map(Object.entries(known ?? {}).map(([id, directory]) => [BigInt(id), directory]));
   return {
     kind: "begun",
@@ -28,12 +28,12 @@ function begun(known: Readonly<Record<string, string>> | undefined, revision = 6
 
 /** Returns the decision of `self`, whose disk is empty. The id of a new cluster shows the directories from which it was made. */
 function decide(
-  answers: Readonly<Record<string, FounderAnswer | undefined>>,
+  responses: Readonly<Record<string, InitialMemberResponse | undefined>>,
   { self = A, without = [] as readonly bigint[] } = {},
 ): FoundingDecision {
   const others: AskedFounder[] = [...NAMES]
     .filter(([id]) => id !== self)
-    .map(([id, name]) => ({ id, name, answer: answers[name] }));
+    .map(([id, name]) => ({ id, name, response: responses[name] }));
   const clusterIdOf = (directories?: ReadonlyMap<bigint, string>): bigint => BigInt(directories?.size ?? 0);
   return decideFounding({ self, directoryId: `${NAMES.get(self)}1`, without, others, clusterIdOf });
 }
@@ -69,8 +69,8 @@ describe("an initial member with an empty disk", () => {
   });
 
   it("follows an initial member that has begun with this very disk, even if others are away", () => {
-    const answer = begun({ 1: "a1", 2: "b1", 3: "c1" });
-    expect(decide({ c: answer })).toEqual({
+    const response = begun({ 1: "a1", 2: "b1", 3: "c1" });
+    expect(decide({ c: response })).toEqual({
       kind: "begin",
       agreement: expect.objectContaining({ clusterId: 7n }),
       isNew: false,
@@ -113,8 +113,8 @@ it("an initial member says that it is empty until it has agreed, or knows who it
   const record = { ...NO_RECORD, directoryId: "d" };
   const agreement = { clusterId: 8n, directories: new Map() };
   const empty = { kind: "empty", directoryId: "d", ...flags };
-  expect(founderAnswer(record, flags)).toEqual({ ...empty, awaitsTarget: true });
-  expect(founderAnswer(record, flags, { initialBackup: "allowed" })).toEqual(empty);
-  expect(founderAnswer({ ...record, agreement }, flags)).toEqual({ kind: "begun", agreement });
-  expect(founderAnswer({ ...record, identity: IDENTITY }, flags)).toEqual({ kind: "begun" });
+  expect(initialMemberResponse(record, flags)).toEqual({ ...empty, awaitsTarget: true });
+  expect(initialMemberResponse(record, flags, { initialBackup: "allowed" })).toEqual(empty);
+  expect(initialMemberResponse({ ...record, agreement }, flags)).toEqual({ kind: "begun", agreement });
+  expect(initialMemberResponse({ ...record, identity: IDENTITY }, flags)).toEqual({ kind: "begun" });
 });

@@ -16,7 +16,7 @@
  * The initial member with the lowest member id makes the agreement, and the others copy it. So all of them give the cluster the same id.
  */
 import { isMajority } from "@quorate/quorum";
-import type { AskedFounder, Flags, FounderAnswer } from "../facts";
+import type { AskedFounder, Flags, InitialMemberResponse } from "../facts";
 import type { ClusterHasRun } from "../join";
 import type { Agreement, MemberRecord } from "../record";
 import { checkTarget, type BackupFindings } from "./backup-target";
@@ -43,7 +43,7 @@ export type FoundingDecision =
 /** Decides whether an initial member with an empty disk may begin. It may if the cluster began with this disk, or if every initial member is empty. */
 export function decideFounding(input: FoundingSituation): FoundingDecision {
   const { self, directoryId, others, clusterIdOf: deriveClusterId } = input;
-  const startedMembers = others.flatMap(({ name, answer }) => (answer?.kind === "begun" ? [{ name, ...answer }] : []));
+  const startedMembers = others.flatMap(({ name, response }) => (response?.kind === "begun" ? [{ name, ...response }] : []));
   const agreedDirectoryIds = startedMembers.map(({ agreement }) => agreement?.directories.get(self));
   const existingAgreement = startedMembers[agreedDirectoryIds.indexOf(directoryId)]?.agreement;
   if (existingAgreement !== undefined) return { kind: "begin", agreement: existingAgreement, isNew: false };
@@ -55,7 +55,7 @@ export function decideFounding(input: FoundingSituation): FoundingDecision {
   const present = [{ ...input, id: self }, ...others.flatMap(asEmptyMember)];
   // The flag of any one initial member counts for all.
   const excluded = new Set(present.flatMap(({ without: excludedIds }) => excludedIds));
-  const unresponsive = others.filter(({ answer }) => answer === undefined);
+  const unresponsive = others.filter(({ response }) => response === undefined);
   const missing = isMajority(present.length, others.length + 1)
     ? unresponsive.filter(({ id }) => !excluded.has(id))
     : unresponsive;
@@ -73,11 +73,11 @@ export function decideFounding(input: FoundingSituation): FoundingDecision {
 }
 
 /** Returns the response that an initial member gives to the other ones while it is still starting. */
-export function founderAnswer(
+export function initialMemberResponse(
   { directoryId = "", agreement, identity }: MemberRecord,
   flags: Pick<Flags, "without" | "hasInitialBackup" | "backupTarget" | "ignoreBackupsUntil">,
   findings: BackupFindings = {},
-): FounderAnswer {
+): InitialMemberResponse {
   const { without: excludedIds, hasInitialBackup } = flags;
   const isEmpty = agreement === undefined && identity === undefined;
   return isEmpty
@@ -91,6 +91,6 @@ export function founderAnswer(
     : { kind: "begun", agreement, copy: undefined };
 }
 
-function asEmptyMember({ id, answer }: AskedFounder) {
-  return answer?.kind === "empty" ? [{ id, ...answer }] : [];
+function asEmptyMember({ id, response }: AskedFounder) {
+  return response?.kind === "empty" ? [{ id, ...response }] : [];
 }

@@ -5,7 +5,7 @@
  * The operator gives up backups by their time, and not by a flag that says "begin anyway". Such a flag stays in the settings, and would
  * also give up the backups of the new cluster at the next loss.
  */
-import type { Answers, Flags, ListedBackups } from "../facts";
+import type { QueryResponses, Flags, ListedBackups } from "../facts";
 import { ask, refuse, wait, type Step } from "../step";
 
 /**
@@ -22,7 +22,7 @@ export function areBackupsGivenUp({ last, listedAt }: ListedBackups, until: numb
 }
 
 /** What an initial member has found out about backups. */
-export type BackupFindings = { readonly [Name in "backups" | "initialBackup"]?: Answers[Name] | undefined };
+export type BackupFindings = { readonly [Name in "backups" | "initialBackup"]?: QueryResponses[Name] | undefined };
 
 /**
  * Checks that the backup target and the initial backup allow a new cluster. This comes before the agreement, which binds every later start: a refused initial member must still be able to join a cluster that comes back.

@@ -1,5 +1,5 @@
 import { lineageMarkOf } from "@quorate/lineage";
-import { answering, begunWith, EMPTY_ANSWER, FOUNDERS, founderStep } from "../../testing/empty-founder";
+import { peerResponses, begunWith, EMPTY_RESPONSE, FOUNDERS, founderStep } from "../../testing/empty-founder";
 import {
   advised,
   AGREEMENT,
@@ -13,7 +13,7 @@ import {
   says,
   UNUSED,
 } from "../../testing/starting-member";
-import type { Answers, Facts, Flags } from "../facts";
+import type { QueryResponses, Facts, Flags } from "../facts";
 import { NO_RECORD } from "../record";
 
 describe("the only initial member", () => {
@@ -21,7 +21,7 @@ describe("the only initial member", () => {
     expect(next({}, EMPTY)).toMatchObject({ record: { agreement: { clusterId: 8n } } });
   });
 
-  it.each<[string, Partial<Flags>, Partial<Answers>, Partial<Facts>]>([
+  it.each<[string, Partial<Flags>, Partial<QueryResponses>, Partial<Facts>]>([
     ["others may still call", { callWaitMs: 3500 }, {}, {}],
     ["it hears a member", {}, { notices: [{ ...LEADER, leader: undefined }] }, {}],
     ["it has heard a member before", {}, {}, { met: ["m2"] }],
@@ -37,10 +37,10 @@ describe("an empty initial member", () => {
       record: { ...NO_RECORD, directoryId: "new" },
     });
     expect(founderStep({ founders: undefined })).toEqual(asks("founders", { self: 1n }));
-    expect(founderStep({ ...answering(EMPTY_ANSWER, EMPTY_ANSWER), notices: undefined })).toEqual(
+    expect(founderStep({ ...peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), notices: undefined })).toEqual(
       asks("notices"),
     );
-    expect(founderStep(answering(EMPTY_ANSWER, EMPTY_ANSWER))).toHaveProperty("record.lineage", {
+    expect(founderStep(peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE))).toHaveProperty("record.lineage", {
       clusterId: 8n,
       ancestors: [],
     });
@@ -62,7 +62,7 @@ describe("an empty initial member", () => {
   });
 
   it("follows an agreement that names its directory, although the cluster runs", () => {
-    expect(founderStep({ ...answering(begunWith("d"), undefined), notices: [LEADER] })).toHaveProperty(
+    expect(founderStep({ ...peerResponses(begunWith("d"), undefined), notices: [LEADER] })).toHaveProperty(
       "record.agreement",
       AGREEMENT,
     );
@@ -82,7 +82,7 @@ describe("an empty initial member", () => {
     const after = (connectedMs: number, heard: object) =>
       founderStep(heard, patient, { connectedMs, elapsedMs: 9000 });
     expect(after(1499, { founders: undefined })).toEqual({ kind: "wait" });
-    expect(after(1500, answering(EMPTY_ANSWER, EMPTY_ANSWER))).toHaveProperty("kind", "write");
+    expect(after(1500, peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE))).toHaveProperty("kind", "write");
     expect(after(0, { founders: undefined, notices: [LEADER] })).toEqual(asks("founders", { self: 1n }));
     const network = { cluster: "c", brokerCluster: "c~9", ancestors: [], peers: [] };
     expect(advised(patient, EMPTY, {}, { network })).toMatchObject({
@@ -94,32 +94,32 @@ describe("an empty initial member", () => {
   it("names the initial members that are missing, and waits in silence for the one that decides", () => {
     const reason = { kind: "founders-missing", names: ["m3"], mayLeaveOut: true };
     const remedy = { kind: "start-founders", members: ["m3"], mayLeaveOut: true };
-    expect(founderStep(answering(EMPTY_ANSWER, undefined))).toMatchObject({
+    expect(founderStep(peerResponses(EMPTY_RESPONSE, undefined))).toMatchObject({
       kind: "wait",
       reason,
       remedy,
       isUsual: true,
     });
-    expect(founderStep(answering(EMPTY_ANSWER, undefined), RAFT_NODE)).toMatchObject({
+    expect(founderStep(peerResponses(EMPTY_RESPONSE, undefined), RAFT_NODE)).toMatchObject({
       reason: { mayLeaveOut: false },
       remedy: { mayLeaveOut: false },
     });
-    expect(founderStep({ ...answering(EMPTY_ANSWER, undefined), notices: [LEADER] })).toMatchObject({
+    expect(founderStep({ ...peerResponses(EMPTY_RESPONSE, undefined), notices: [LEADER] })).toMatchObject({
       reason: { kind: "cluster-has-run" },
       ...says(/it has run/),
     });
-    const first = { founders: [{ id: 0n, name: "m0", answer: EMPTY_ANSWER }], notices: undefined };
+    const first = { founders: [{ id: 0n, name: "m0", response: EMPTY_RESPONSE }], notices: undefined };
     expect(founderStep(first)).toEqual({ kind: "wait" });
   });
 
   it("waits for a member that it has met with data, until that one is empty or given up", () => {
     const met = { met: ["m3"] };
-    expect(founderStep(answering(EMPTY_ANSWER, undefined), {}, met)).toMatchObject({
+    expect(founderStep(peerResponses(EMPTY_RESPONSE, undefined), {}, met)).toMatchObject({
       reason: { kind: "cluster-has-run", hasLostData: false, copies: [{ name: "m3" }] },
       ...says(/has none of its data. They are on m3$/),
     });
-    expect(founderStep(answering(EMPTY_ANSWER, EMPTY_ANSWER), {}, met)).toHaveProperty("kind", "write");
-    expect(founderStep(answering(EMPTY_ANSWER, undefined), { without: [3n] }, met)).toHaveProperty(
+    expect(founderStep(peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), {}, met)).toHaveProperty("kind", "write");
+    expect(founderStep(peerResponses(EMPTY_RESPONSE, undefined), { without: [3n] }, met)).toHaveProperty(
       "kind",
       "write",
     );
@@ -128,7 +128,7 @@ describe("an empty initial member", () => {
 
 describe("an empty initial member with a backup target", () => {
   const flags = { backupTarget: "/backups" };
-  const allEmpty = answering(EMPTY_ANSWER, EMPTY_ANSWER);
+  const allEmpty = peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE);
   const backups = {
     kind: "listed",
     last: { id: "b7", time: 7000, timeText: "1970-01-01T00:00:07Z" },
@@ -137,7 +137,7 @@ describe("an empty initial member with a backup target", () => {
 
   it("looks there only when all initial members are empty", () => {
     expect(founderStep(allEmpty, flags)).toEqual(asks("backups"));
-    expect(founderStep(answering(EMPTY_ANSWER, undefined), flags)).toHaveProperty(
+    expect(founderStep(peerResponses(EMPTY_RESPONSE, undefined), flags)).toHaveProperty(
       "reason.kind",
       "founders-missing",
     );
@@ -188,7 +188,7 @@ describe("an empty initial member with a backup target", () => {
   });
 
   it("waits until the others have looked at theirs", () => {
-    const heard = answering(EMPTY_ANSWER, { ...EMPTY_ANSWER, awaitsTarget: true });
+    const heard = peerResponses(EMPTY_RESPONSE, { ...EMPTY_RESPONSE, awaitsTarget: true });
     expect(founderStep(heard)).toMatchObject({ reason: { kind: "targets-unchecked", names: ["m3"] } });
   });
 });

@@ -30,7 +30,7 @@ export function bootstrap(input: Facts): Step {
   // After a swap of volumes, an empty initial member responds under the id of a member that runs elsewhere. That hides the running member's response, which may be the only one that knows of a lost disk.
   const { founders, notices } = responses;
   const isResponseHidden = founders.some(
-    ({ id, answer }) => answer?.kind === "empty" && notices.some(({ sender }) => sender === id),
+    ({ id, response }) => response?.kind === "empty" && notices.some(({ sender }) => sender === id),
   );
   const earlierRun = findEarlierRun(input, self, decision, responses.founders, responses.notices);
   if (earlierRun !== undefined) return joinAsLateFounder(input, self, { ...earlierRun, isResponseHidden });
@@ -40,8 +40,8 @@ export function bootstrap(input: Facts): Step {
   if (backupStep !== undefined) return backupStep;
   if (decision.kind !== "begin") return wait();
   // Each machine may have a backup target of its own, so every initial member must have checked its own.
-  const names = responses.founders.flatMap(({ name, answer }) =>
-    answer?.kind === "empty" && answer.awaitsTarget === true ? name : [],
+  const names = responses.founders.flatMap(({ name, response }) =>
+    response?.kind === "empty" && response.awaitsTarget === true ? name : [],
   );
   return names.length > 0 ? wait({ kind: "targets-unchecked", names }) : storeAgreement(input, decision.agreement);
 }
@@ -68,8 +68,8 @@ function findEarlierRun(
   // A member that was seen a while ago may only be restarting. It counts as having data, unless it reports that it is empty, or the operator has excluded it.
   const isEmptyOrExcluded = (member: string): boolean =>
     founders.some(
-      ({ id, name, answer }) =>
-        name === member && (answer?.kind === "empty" || input.flags.without.includes(id)),
+      ({ id, name, response }) =>
+        name === member && (response?.kind === "empty" || input.flags.without.includes(id)),
     );
   const membersWithData = input.met.filter((name) => !isEmptyOrExcluded(name));
   const hasClusterRun = notices.length > 0 || membersWithData.length > 0 || !isAtFoundingBrokers(input);

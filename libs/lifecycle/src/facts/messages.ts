@@ -130,7 +130,7 @@ export interface CopyStatus extends ClusterIdentity {
 }
 
 /** The response in which an initial member tells another one whether it is empty or has begun. */
-export type FounderAnswer =
+export type InitialMemberResponse =
   | {
       readonly kind: "empty";
       readonly directoryId: string;
@@ -152,7 +152,7 @@ export type FounderAnswer =
 export interface AskedFounder {
   readonly id: bigint;
   readonly name: string;
-  readonly answer: FounderAnswer | undefined;
+  readonly response: InitialMemberResponse | undefined;
 }
 
 /** A member that has data of the cluster. */

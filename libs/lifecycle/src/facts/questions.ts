@@ -34,7 +34,7 @@ export type Question =
 export type GreetingPurpose = "start" | "check" | "find" | "join";
 
 /** The host's response to each kind of {@link HostQuery}. */
-export interface Answers {
+export interface QueryResponses {
   readonly greetings: readonly (Greeting | NoGreeting)[];
   /** The brokers that have dialed this process lately, and are not connected to it. */
   readonly callers: readonly BrokerName[];

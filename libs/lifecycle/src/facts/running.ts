@@ -2,7 +2,7 @@ import type { Lineage, LogEnd } from "@quorate/lineage";
 import type { MemberRecord } from "../record";
 import type { Flags } from "./flags";
 import type { CopyStatus, Notice } from "./messages";
-import type { Answers, ListedMember } from "./questions";
+import type { QueryResponses, ListedMember } from "./questions";
 
 /** What a running member knows about itself. */
 export interface RunningMember {
@@ -32,7 +32,7 @@ export interface RunningFacts extends RunningMember {
   /** Whether a clone of this member's cluster has dialed it lately, to announce that it exists. */
   readonly isCalledByClone?: boolean | undefined;
   /** The responses that the host has collected for this review. `initialMembers` has those of the other voters, which are queried only while this member has no leader. */
-  readonly heard: Partial<Pick<Answers, "founders" | "notices" | "greetings" | "callers" | "sideReports">>;
+  readonly heard: Partial<Pick<QueryResponses, "founders" | "notices" | "greetings" | "callers" | "sideReports">>;
   /** The `otherRestores` of the last review. */
   readonly otherRestores?: readonly Notice[] | undefined;
   /** For how many milliseconds the reviews have reported `seesOtherBrokers`. */

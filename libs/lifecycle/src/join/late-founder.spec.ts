@@ -1,4 +1,4 @@
-import { answering, begunWith, EMPTY_ANSWER, founderStep } from "../../testing/empty-founder";
+import { peerResponses, begunWith, EMPTY_RESPONSE, founderStep } from "../../testing/empty-founder";
 import {
   advised,
   asks,
@@ -22,20 +22,20 @@ describe("an empty initial member", () => {
   it("says where the data are while the cluster doesn't serve", () => {
     const copy = { revision: 5, lastIndex: 9 };
     expect(
-      founderStep({ ...answering(begunWith("lost", copy), begunWith()), notices: [FOLLOWER] }),
+      founderStep({ ...peerResponses(begunWith("lost", copy), begunWith()), notices: [FOLLOWER] }),
     ).toMatchObject({
       ...{ kind: "wait", remedy: { kind: "restore-majority" }, isUsual: true },
       reason: { kind: "cluster-has-run", hasLostData: true, copies: [{ name: "m2", copy }, { name: "m3" }] },
       ...says(/has lost its data. They are on m2 \(revision 5, raft index 9\), m3$/),
     });
-    expect(founderStep({ ...answering(EMPTY_ANSWER, EMPTY_ANSWER), notices: [FOLLOWER] })).toMatchObject({
+    expect(founderStep({ ...peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), notices: [FOLLOWER] })).toMatchObject({
       reason: { kind: "cluster-has-run", hasLostData: false, copies: [] },
       ...says(/none of its data$/),
     });
   });
 
   it("takes no listed id while an empty initial member responds in place of a running one", () => {
-    const heard = { ...answering(EMPTY_ANSWER, begunWith()), members: list(listed(1n, "m1", false)) };
+    const heard = { ...peerResponses(EMPTY_RESPONSE, begunWith()), members: list(listed(1n, "m1", false)) };
     expect(founderStep({ ...heard, notices: [LEADER] })).toMatchObject({ kind: "wait" });
     expect(founderStep({ ...heard, notices: [{ ...LEADER, sender: 3n, leader: 3n }] })).toMatchObject(joinsAs(1n));
   });
@@ -62,7 +62,7 @@ describe("an empty initial member", () => {
       { reason: { kind: "not-listed" }, remedy: { kind: "add-member" }, ...says(/does not know it/) },
     ],
   ])("beside a cluster that serves %s", (_, directory, members, expected) => {
-    const heard = { ...answering(begunWith(directory), undefined), members: list(...members) };
+    const heard = { ...peerResponses(begunWith(directory), undefined), members: list(...members) };
     expect(founderStep(heard)).toMatchObject(expected);
   });
 
@@ -73,7 +73,7 @@ describe("an empty initial member", () => {
     ["waits if it has run", undefined, listed(1n, "m1", true), { kind: "wait" }],
     ["waits if another one is missing", undefined, listed(5n, "m5", false), { kind: "wait" }],
   ])("beside a cluster that needs one more voter %s", (_, directory, member, expected) => {
-    const heard = answering(begunWith(directory), undefined);
+    const heard = peerResponses(begunWith(directory), undefined);
     expect(founderStep({ ...heard, members: undefined })).toEqual(asks("members"));
     expect(founderStep({ ...heard, reports: undefined })).toEqual(asks("reports"));
     expect(
@@ -82,11 +82,11 @@ describe("an empty initial member", () => {
   });
 
   it("as a raft-node is replaced only once the cluster has a leader", () => {
-    const lost = answering(begunWith("lost"), begunWith("lost", { hasLeader: false }));
+    const lost = peerResponses(begunWith("lost"), begunWith("lost", { hasLeader: false }));
     const healing = { ...RAFT_NODE, autoHeal: true };
     expect(founderStep({ ...lost, notices: [FOLLOWER] }, healing)).toHaveProperty("kind", "wait");
     expect(founderStep({ ...lost, notices: [FOLLOWER, LEADER] }, healing)).toMatchObject(DRAWS_NEW_ID);
-    const led = answering(begunWith("lost"), begunWith("lost", { hasLeader: true }));
+    const led = peerResponses(begunWith("lost"), begunWith("lost", { hasLeader: true }));
     expect(founderStep(led, RAFT_NODE)).toMatchObject({
       reason: { kind: "has-run-before", memberId: 1n },
       remedy: { id: "1" },
@@ -115,7 +115,7 @@ describe("an empty initial member that a recovered cluster has called", () => {
 
 describe("a raft-node without data and ids", () => {
   it("waits for the response of an initial member that runs", () => {
-    const founders = [{ id: LEADER.sender, name: LEADER.name, answer: undefined }];
+    const founders = [{ id: LEADER.sender, name: LEADER.name, response: undefined }];
     expect(next(NODE_WITHOUT_IDS, EMPTY, { notices: [LEADER], founders, reports: undefined })).toMatchObject({
       kind: "wait",
     });

@@ -53,8 +53,8 @@ function joinAsRaftNode(
   if (hasLostData || input.flags.givenIds !== undefined) return healOrRefuse(input, memberId);
   // No agreement names this initial member, so it may have been left out, or removed and added again. But an initial member that runs and was slow to
   // answer may know that this directory is the agreed one.
-  const isAnswerLate = founders.some(
-    ({ id, answer }) => answer === undefined && notices.some(({ sender }) => sender === id),
+  const isResponseLate = founders.some(
+    ({ id, response }) => response === undefined && notices.some(({ sender }) => sender === id),
   );
-  return isAnswerLate ? undefined : findOwnId(input, memberId);
+  return isResponseLate ? undefined : findOwnId(input, memberId);
 }

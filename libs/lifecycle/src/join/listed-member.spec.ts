@@ -18,7 +18,7 @@ import {
   says,
   UNUSED,
 } from "../../testing/starting-member";
-import type { Answers, MemberReport } from "../facts";
+import type { QueryResponses, MemberReport } from "../facts";
 import { reportForAwaitedVoter } from "./listed-member";
 
 /** `members` has a letter for each member: "s" is the one that asks, "t" has never run either, and a capital is a learner. */
@@ -54,8 +54,8 @@ describe("a new voter without a confirmed list of members", () => {
     ["ab", "a", false],
     ["as", "s", false],
     ["as", "", false],
-  ])("among %s, of which %s answer, starts: %s", (members, answering, starts) => {
-    expect(chosen(Array.from(answering, (from) => report(from, members))) !== undefined).toBe(starts);
+  ])("among %s, of which %s answer, starts: %s", (members, responding, starts) => {
+    expect(chosen(Array.from(responding, (from) => report(from, members))) !== undefined).toBe(starts);
   });
 
   it("goes by the member that has applied most", () => {
@@ -164,7 +164,7 @@ describe("an empty raft-node that a person has added", () => {
   const leaderless = { ...LEADER, leader: undefined };
   const begins = { kind: "write", record: { identity: { memberId: 3n }, lineage: LINEAGE } };
 
-  it.each<readonly [string, boolean, Partial<Answers>, object]>([
+  it.each<readonly [string, boolean, Partial<QueryResponses>, object]>([
     ["waits while no member tells it the mark", false, {}, { kind: "wait" }],
     ["begins if nobody knows its past", false, { notices: [LEADER], past: "unknown" }, begins],
     ["ends if it has run before", false, { notices: [LEADER], past: "has-run" }, { kind: "refuse" }],

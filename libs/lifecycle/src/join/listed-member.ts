@@ -133,11 +133,11 @@ export function reportForAwaitedVoter(
   const voters = newest?.members.filter(hasVote) ?? [];
   const self = voters.find(isSelf);
   if (self === undefined) return undefined;
-  const answering = voters.filter(({ id }) => reports.some(({ memberId }) => memberId === id));
+  const responding = voters.filter(({ id }) => reports.some(({ memberId }) => memberId === id));
   const majority = majorityOf(voters.length);
-  if (answering.includes(self) || answering.length >= majority) return undefined;
+  if (responding.includes(self) || responding.length >= majority) return undefined;
   const expectedVoters = voters.filter((voter) => voter === self || !hasRun(voter));
-  return new Set([...answering, ...expectedVoters]).size >= majority ? newest : undefined;
+  return new Set([...responding, ...expectedVoters]).size >= majority ? newest : undefined;
 }
 
 /** Whether a listed member has ever started. A member publishes its client URLs at its first start. */

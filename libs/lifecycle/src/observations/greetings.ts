@@ -1,9 +1,9 @@
 import { parseHexId } from "@quorate/base";
-import type { Answers, BrokerName, Greeting } from "../facts";
+import type { QueryResponses, BrokerName, Greeting } from "../facts";
 import { vacatedUrls, type Addresses } from "../record";
 
 /** Returns the server infos of the probes that succeeded. */
-export function greeted(probes: Answers["greetings"] = []): Greeting[] {
+export function greeted(probes: QueryResponses["greetings"] = []): Greeting[] {
   return probes.filter((probe) => "brokerCluster" in probe);
 }
 

@@ -11,7 +11,7 @@ describe("an initial member that has restored the initial backup", () => {
     ["still restores it for one of its cluster", undefined, 0],
     ["has begun without it for one of another cluster", empty, 1],
   ])("takes an initial member that %s", (_, copy, others) => {
-    const founders = [{ id: 2n, name: "m2", answer: { kind: "begun", agreement, copy } }] as const;
+    const founders = [{ id: 2n, name: "m2", response: { kind: "begun", agreement, copy } }] as const;
     const facts = runningFactsOf({ heard: { founders }, record: { ...ACTIVE_RECORD, agreement } });
     expect(observeVoters(facts).inOtherCluster).toHaveLength(others);
   });
@@ -27,8 +27,8 @@ describe("a member without a leader", () => {
     agreement,
     copy: { clusterId, revision: 1, lastIndex: 2 },
   });
-  const asked = (...answers: (object | undefined)[]) =>
-    answers.map((answer, at) => ({ id: 2n, name: `m${9 - at}`, answer })) as NonNullable<
+  const asked = (...responses: (object | undefined)[]) =>
+    responses.map((response, at) => ({ id: 2n, name: `m${9 - at}`, response })) as NonNullable<
       RunningFacts["heard"]["founders"]
     >;
 

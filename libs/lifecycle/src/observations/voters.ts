@@ -1,5 +1,5 @@
 import { ancestorIn, isSameCluster } from "@quorate/lineage";
-import type { FounderAnswer, FoundCopy, RunningFacts } from "../facts";
+import type { InitialMemberResponse, FoundCopy, RunningFacts } from "../facts";
 
 /** The other voters of a leaderless member, grouped by their responses. */
 export interface Voters {
@@ -14,13 +14,13 @@ export interface Voters {
 
 export function observeVoters(input: RunningFacts): Voters {
   const { founders = [] } = input.heard;
-  const started = founders.flatMap(({ id, name, answer }) =>
-    answer?.kind === "begun"
-      ? [{ name, copy: answer.copy, isOther: isOfOtherCluster(id, answer, input) }]
+  const started = founders.flatMap(({ id, name, response }) =>
+    response?.kind === "begun"
+      ? [{ name, copy: response.copy, isOther: isOfOtherCluster(id, response, input) }]
       : [],
   );
   const namesWithResponse = (kind: "empty" | undefined): string[] =>
-    founders.flatMap(({ name, answer }) => (answer?.kind === kind ? [name] : [])).sort();
+    founders.flatMap(({ name, response }) => (response?.kind === kind ? [name] : [])).sort();
   return {
     copies: started.filter(({ isOther }) => !isOther),
     inOtherCluster: started.filter(({ isOther }) => isOther),
@@ -31,7 +31,7 @@ export function observeVoters(input: RunningFacts): Voters {
 
 function isOfOtherCluster(
   id: bigint,
-  { copy, agreement: peerAgreement }: Extract<FounderAnswer, { kind: "begun" }>,
+  { copy, agreement: peerAgreement }: Extract<InitialMemberResponse, { kind: "begun" }>,
   { lineage, record: { agreement } }: RunningFacts,
 ): boolean {
   // An initial member that still restores the initial backup knows only the agreement, whose id is not that of the restored cluster.

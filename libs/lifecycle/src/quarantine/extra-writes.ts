@@ -1,11 +1,11 @@
 import { compareWithCluster, isSameCluster, isSourceOf, type Copy, type Lineage } from "@quorate/lineage";
-import type { Answers, Facts } from "../facts";
+import type { QueryResponses, Facts } from "../facts";
 import { findLeader } from "../observations";
 import { lineageOf, type ExtraWrites, type MemberRecord, type Retired } from "../record";
 import { ask, write, type Step } from "../step";
 
 /** Describes the writes from `fromRevision` to the end of the data. */
-export function extraWritesIn(data: Answers["ownData"], fromRevision?: number): ExtraWrites {
+export function extraWritesIn(data: QueryResponses["ownData"], fromRevision?: number): ExtraWrites {
   return data === "unreadable" ? {} : { fromRevision, toRevision: data.revision };
 }
 

@@ -18,9 +18,9 @@ export function chooseCopy(input: RecoveryFacts, side: SplitBrainSide | undefine
 }
 
 /** Returns the survey once it shows that the cluster can't go on by itself. */
-function confirmQuorumLoss({ answers }: RecoveryFacts, isFenced: boolean): Survey | RecoveryStep {
-  if (answers.survey === undefined) return ask({ about: "survey" });
-  const survey = answers.laterSurvey ?? answers.survey;
+function confirmQuorumLoss({ responses }: RecoveryFacts, isFenced: boolean): Survey | RecoveryStep {
+  if (responses.survey === undefined) return ask({ about: "survey" });
+  const survey = responses.laterSurvey ?? responses.survey;
   const clusterIds = [...new Set(survey.copies.filter(isActiveLocalCopy).map(({ lineage }) => lineage.clusterId))];
   if (clusterIds.length > 1) return refuse({ kind: "different-clusters", clusterIds });
   // A fenced side has stopped serving, however many of its members run.
@@ -28,7 +28,7 @@ function confirmQuorumLoss({ answers }: RecoveryFacts, isFenced: boolean): Surve
   const sign = findSignOfLife(survey);
   if (sign === undefined) return survey;
   const hasMajority = findSignOfLife({ ...survey, led: undefined }) !== undefined;
-  if (!hasMajority && answers.laterSurvey === undefined) return ask({ about: "laterSurvey" });
+  if (!hasMajority && responses.laterSurvey === undefined) return ask({ about: "laterSurvey" });
   return { ...refuse({ kind: "cluster-lives", sign }), survey };
 }
 

@@ -10,7 +10,7 @@ export interface RecoveryFacts {
   /** The plan that the operator has confirmed at the prompt. */
   readonly confirmed?: Plan | undefined;
   /** The responses to the planner's questions. A confirmation clears them, because the prompt may have been open for long. */
-  readonly answers: RecoveryAnswers;
+  readonly responses: RecoveryResponses;
   /** Returns the revision to which a cluster would jump now, if `newest` is the highest one that is known. */
   readonly revisionAfter: (newest: number) => number;
 }
@@ -27,7 +27,7 @@ export interface RecoveryOptions {
   readonly yes?: boolean | undefined;
 }
 
-export interface RecoveryAnswers {
+export interface RecoveryResponses {
   readonly survey?: Survey;
   /** A second survey, taken once the members have had time to notice that their leader lacks a majority. */
   readonly laterSurvey?: Survey;

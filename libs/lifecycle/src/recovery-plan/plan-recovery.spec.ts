@@ -1,7 +1,7 @@
 import type { Lineage } from "@quorate/lineage";
 import { ACTIVE_RECORD, type MemberRecord } from "../record";
 import type { FoundData, Survey } from "../recovery";
-import type { RecoveryAnswers, RecoveryOptions } from "./facts";
+import type { RecoveryResponses, RecoveryOptions } from "./facts";
 import { planRecovery } from "./plan-recovery";
 import type { NewClusterPlan, RecoveryDirectory } from "./plans";
 import type { WitnessReading } from "./witness-reading";
@@ -28,14 +28,14 @@ function survey(more: Partial<Survey> = {}, ids = [1n, 2n, 3n]): Survey {
 }
 
 /** What the planner finds when it looks. */
-interface Scene extends RecoveryAnswers {
+interface Scene extends RecoveryResponses {
   readonly directory?: Partial<RecoveryDirectory>;
 }
 
 /** Runs the planner to its end. The operator says yes, and `later` is what has changed while the prompt was open. */
 function run(first: Scene, options: RecoveryOptions = {}, later: Scene = {}) {
   let scene = first;
-  let known = { answers: {}, confirmed: undefined as NewClusterPlan | undefined };
+  let known = { responses: {}, confirmed: undefined as NewClusterPlan | undefined };
   const asked: string[] = [];
   for (;;) {
     const directory = {
@@ -51,10 +51,10 @@ function run(first: Scene, options: RecoveryOptions = {}, later: Scene = {}) {
         "survey" in step.question
           ? (scene.witness ?? { objects: [], notes: [] })
           : (scene.survey ?? survey());
-      known = { ...known, answers: { ...known.answers, [about]: scene[about] ?? usual } };
+      known = { ...known, responses: { ...known.responses, [about]: scene[about] ?? usual } };
       asked.push(about);
     } else if (step.kind === "confirm") {
-      known = { answers: {}, confirmed: step.plan as NewClusterPlan };
+      known = { responses: {}, confirmed: step.plan as NewClusterPlan };
       scene = { ...first, ...later };
       asked.push("confirm");
     } else {

@@ -50,13 +50,13 @@ function planKeep(input: RecoveryFacts, side: SplitBrainSide): RecoveryStep {
 }
 
 function planNewCluster(input: RecoveryFacts, choice: Choice): RecoveryStep {
-  const { options, answers } = input;
+  const { options, responses } = input;
   const { survey, chosen, directory, otherSide } = choice;
-  const firstReading = answers.witness;
+  const firstReading = responses.witness;
   if (firstReading === undefined) return ask({ about: "witness", survey, directory });
-  if (answers.laterWitness === undefined && isFullyRead(firstReading) && mayBeAlive(firstReading, survey))
+  if (responses.laterWitness === undefined && isFullyRead(firstReading) && mayBeAlive(firstReading, survey))
     return ask({ about: "laterWitness", survey, directory, before: firstReading });
-  const witness = answers.laterWitness ?? firstReading;
+  const witness = responses.laterWitness ?? firstReading;
   const noteRefusal = refuseAfterNewNote(firstReading, witness, survey);
   const isClone = mayBeClone(directory.record.addresses);
   if (noteRefusal !== undefined && !isClone) return noteRefusal;
@@ -94,7 +94,7 @@ function firstRevision({ options, revisionAfter }: RecoveryFacts, { survey, othe
 function propose(input: RecoveryFacts, plan: Plan): RecoveryStep {
   if (input.options.dryRun === true) return { kind: "end-dry-run", plan };
   // Waiting for a witness note can take as long as a prompt, so the plan must be checked again after that too.
-  const isCurrent = input.options.yes === true && input.answers.laterWitness === undefined;
+  const isCurrent = input.options.yes === true && input.responses.laterWitness === undefined;
   return isCurrent ? executeStep(input, plan) : { kind: "confirm", plan };
 }
 
@@ -129,7 +129,7 @@ function revalidatePlan(
     return refuse({ kind: "fuller-copy" });
   if (plan.clone !== undefined) return undefined;
 
-  const { witness } = input.answers;
+  const { witness } = input.responses;
   if (witness === undefined) return ask({ about: "witness", survey, directory });
   const finding = judgeWitness(witness, chosen, survey.members);
   const isNewLoss = provesLoss(finding) && !isSameLoss(finding, plan.finding);

@@ -13,4 +13,4 @@ export {
   type SignOfLife,
   type Survey,
 } from "./survey";
-export { joinAnswers, membersToAsk, withName, type SurveyAnswer } from "./survey-answers";
+export { buildSurvey, membersToAsk, withName, type SurveyResponse } from "./survey-answers";

@@ -5,7 +5,7 @@ import { mostUpToDateFirst } from "./rank-copies";
 import type { FoundData, Gap, KnownMember, Survey } from "./survey";
 
 /** What a survey learns from one directory, member or backup store. */
-export interface SurveyAnswer {
+export interface SurveyResponse {
   readonly copy?: FoundData;
   readonly gap?: Gap;
   readonly members?: readonly KnownMember[];
@@ -23,20 +23,20 @@ export function withName(member: KnownMember): KnownMember {
 }
 
 /** All responses of a survey, by their source. */
-export interface SurveyAnswers {
+export interface SurveyResponses {
   /** The responses about data that members use. The first is from this machine, if it has such data. */
-  readonly inUse: readonly SurveyAnswer[];
-  readonly backups: readonly SurveyAnswer[];
-  readonly quarantined: readonly SurveyAnswer[];
+  readonly inUse: readonly SurveyResponse[];
+  readonly backups: readonly SurveyResponse[];
+  readonly quarantined: readonly SurveyResponse[];
 }
 
 /** Returns the listed members that have not answered yet. */
-export function membersToAsk(answers: SurveyAnswers): KnownMember[] {
-  const { members = [] } = findNewestMemberList(answers) ?? {};
+export function membersToAsk(responses: SurveyResponses): KnownMember[] {
+  const { members = [] } = findNewestMemberList(responses) ?? {};
   // During a healing, a voter and its replacement share their addresses. The process that runs there is queried once.
   const isReplaced = (member: KnownMember): boolean =>
     hasVote(member) && members.some((other) => !hasVote(other) && other.name === member.name);
-  return members.filter((member) => !hasResponded(member, answers) && !isReplaced(member));
+  return members.filter((member) => !hasResponded(member, responses) && !isReplaced(member));
 }
 
 /**
@@ -44,16 +44,16 @@ export function membersToAsk(answers: SurveyAnswers): KnownMember[] {
  *
  * @param ignoresOtherClusters If true, members of another cluster than this machine's don't count as a sign of life.
  */
-export function joinAnswers(answers: SurveyAnswers, ignoresOtherClusters: boolean): Survey {
-  const { members = [], joint, witnessObjects } = findNewestMemberList(answers) ?? {};
-  const inUse = answers.inUse.map(blankAsGap);
+export function buildSurvey(responses: SurveyResponses, ignoresOtherClusters: boolean): Survey {
+  const { members = [], joint, witnessObjects } = findNewestMemberList(responses) ?? {};
+  const inUse = responses.inUse.map(blankAsGap);
   const [own] = inUse.flatMap(({ copy }) => copy ?? []);
-  const isOther = ({ copy }: SurveyAnswer): boolean =>
+  const isOther = ({ copy }: SurveyResponse): boolean =>
     own !== undefined && copy !== undefined && !isSameCluster(copy.lineage, own.lineage);
-  const counted = inUse.filter((answer) => !(ignoresOtherClusters && isOther(answer)));
-  const all = [...deduplicate(inUse), ...answers.backups, ...answers.quarantined];
+  const counted = inUse.filter((response) => !(ignoresOtherClusters && isOther(response)));
+  const all = [...deduplicate(inUse), ...responses.backups, ...responses.quarantined];
   const missing = members
-    .filter((member) => !hasResponded(member, answers))
+    .filter((member) => !hasResponded(member, responses))
     .map(({ id, name }) => ({ name, memberId: id, why: `its data as member ${hexId(id)} were not found` }));
   return {
     members,
@@ -61,27 +61,27 @@ export function joinAnswers(answers: SurveyAnswers, ignoresOtherClusters: boolea
     witnessObjects,
     copies: withUniqueNames(all.flatMap(({ copy }) => copy ?? [])),
     gaps: [...all.flatMap(({ gap }) => gap ?? []), ...missing],
-    running: counted.flatMap((answer) => (answer.isRunning === true ? (memberIdOf(answer) ?? []) : [])),
+    running: counted.flatMap((response) => (response.isRunning === true ? (memberIdOf(response) ?? []) : [])),
     led: counted.find(({ hasLeader }) => hasLeader)?.copy?.name,
   };
 }
 
 /** Returns the response with the newest member list. Data in use come first, then backups, then quarantined data. */
-function findNewestMemberList({ inUse, backups, quarantined }: SurveyAnswers): SurveyAnswer | undefined {
+function findNewestMemberList({ inUse, backups, quarantined }: SurveyResponses): SurveyResponse | undefined {
   return newestWithMembers(inUse) ?? newestWithMembers(backups) ?? newestWithMembers(quarantined);
 }
 
-function hasResponded({ id }: KnownMember, { inUse }: SurveyAnswers): boolean {
-  return inUse.some((answer) => memberIdOf(answer) === id);
+function hasResponded({ id }: KnownMember, { inUse }: SurveyResponses): boolean {
+  return inUse.some((response) => memberIdOf(response) === id);
 }
 
 /** Drops duplicate responses: a running member may have responded through several brokers. But each stopped directory counts, since a member may have left several. */
-function deduplicate(answers: readonly SurveyAnswer[]): SurveyAnswer[] {
-  const dedupKey = (answer: SurveyAnswer): string | bigint | undefined =>
-    (answer.isRunning === undefined ? answer.copy?.folder : undefined) ?? memberIdOf(answer);
-  return answers
+function deduplicate(responses: readonly SurveyResponse[]): SurveyResponse[] {
+  const dedupKey = (response: SurveyResponse): string | bigint | undefined =>
+    (response.isRunning === undefined ? response.copy?.folder : undefined) ?? memberIdOf(response);
+  return responses
     .toSorted((a, b) => Number(b.copy?.folder !== undefined) - Number(a.copy?.folder !== undefined))
-    .filter((answer, index, all) => all.findIndex((other) => dedupKey(other) === dedupKey(answer)) === index);
+    .filter((response, index, all) => all.findIndex((other) => dedupKey(other) === dedupKey(response)) === index);
 }
 
 /** Numbers the copies that share a name, so that `--use` can choose each. The most up-to-date one keeps the plain name. */
@@ -94,21 +94,21 @@ function withUniqueNames(copies: readonly FoundData[]): FoundData[] {
 }
 
 /** Turns the response of a member that was admitted, and has fetched nothing yet, into a gap. It belongs to the newest cluster, but must not be taken for its most up-to-date copy. */
-function blankAsGap(answer: SurveyAnswer): SurveyAnswer {
-  const { copy, members } = answer;
-  if (copy === undefined || members?.length !== 0) return answer;
+function blankAsGap(response: SurveyResponse): SurveyResponse {
+  const { copy, members } = response;
+  if (copy === undefined || members?.length !== 0) return response;
   return {
     gap: { name: copy.name, memberId: copy.memberId, why: `it has received no data yet (${copy.where})` },
   };
 }
 
-function newestWithMembers(answers: readonly SurveyAnswer[]): SurveyAnswer | undefined {
+function newestWithMembers(responses: readonly SurveyResponse[]): SurveyResponse | undefined {
   const [newest] = mostUpToDateFirst(
-    answers.flatMap(({ copy, members }) => (members?.length ? (copy ?? []) : [])),
+    responses.flatMap(({ copy, members }) => (members?.length ? (copy ?? []) : [])),
   );
-  return newest && answers.find(({ copy }) => copy === newest);
+  return newest && responses.find(({ copy }) => copy === newest);
 }
 
-function memberIdOf({ copy, gap }: SurveyAnswer): bigint | undefined {
+function memberIdOf({ copy, gap }: SurveyResponse): bigint | undefined {
   return (copy ?? gap)?.memberId;
 }

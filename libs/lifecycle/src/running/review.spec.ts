@@ -8,7 +8,7 @@ import {
   reviewed,
 } from "../../testing/running-member";
 import { FLAGS, greeting, LINEAGE, RUN, says, withAdvice } from "../../testing/starting-member";
-import type { FounderAnswer, Notice } from "../facts";
+import type { InitialMemberResponse, Notice } from "../facts";
 
 const stranger = (name: string, leader?: bigint) =>
   noticeOfM2({ name, leader, lineage: { clusterId: 4n, ancestors: [] } });
@@ -68,8 +68,8 @@ describe("a member without a leader", () => {
   it("ends once the voters in another cluster leave it no majority", () => {
     const copy = { clusterId: 4n, revision: 1, lastIndex: 2, appliedIndex: 2, hasLeader: false };
     const begun = { kind: "begun", agreement: undefined, copy } as const;
-    const after = (...answers: (FounderAnswer | undefined)[]) => {
-      const founders = answers.map((answer, at) => ({ id: 2n, name: `m${9 - at}`, answer }));
+    const after = (...responses: (InitialMemberResponse | undefined)[]) => {
+      const founders = responses.map((response, at) => ({ id: 2n, name: `m${9 - at}`, response }));
       return reviewed({ heard: { founders } }, 3, false);
     };
     expect(effectsOf(after(begun, undefined))).toEqual(NO_EFFECT);
@@ -85,7 +85,7 @@ describe("a member without a leader", () => {
     const founders = [2n, 3n, 4n].map((id) => ({
       id,
       name: `m${id}`,
-      answer: { kind: "begun", agreement: undefined, copy: { ...own, ...LINEAGE } } as const,
+      response: { kind: "begun", agreement: undefined, copy: { ...own, ...LINEAGE } } as const,
     }));
     const writes = { after: 0, isUnused: true, lacks: () => false };
     expect(

@@ -1,6 +1,6 @@
 // Raft is stopped at a start, so no write can arrive between the verdict and its effect. That is why only a starting member yields to another cluster.
 import { compareWithCluster, recoveryIdOf, type Lineage } from "@quorate/lineage";
-import type { Answers, Facts } from "../facts";
+import type { QueryResponses, Facts } from "../facts";
 import { lookForSuccessors, type Successor } from "../observations";
 import { extraWritesIn } from "../quarantine";
 import {
@@ -94,7 +94,7 @@ function retire(
 }
 
 /** Returns the writes that the data may have, and the successor lacks. */
-function findExtraWrites(successor: Successor, own: Lineage, data: Answers["ownData"]): ExtraWrites | undefined {
+function findExtraWrites(successor: Successor, own: Lineage, data: QueryResponses["ownData"]): ExtraWrites | undefined {
   if (data === "unreadable" || mayHaveGoneBack(data, successor)) return extraWritesIn(data);
   const { fork } = successor;
   const isDiverged = compareWithCluster({ lineage: own, ...data }, successor.lineage) === "diverged";

@@ -88,8 +88,8 @@ describe("a member with data", () => {
     ["under its name at another member's address", greeting("m1", { url: "http://m2" }), OFFLINE],
     ["under its name in another cluster", greeting("m1", { brokerCluster: "c~9" }), OFFLINE],
     ["at its address while it listens there itself", greeting("m1"), {}],
-  ])("is no clone of what answers %s", (_, answer, more) => {
-    expect(next({}, {}, { greetings: [answer] }, more).kind).not.toBe("refuse");
+  ])("is no clone of what answers %s", (_, response, more) => {
+    expect(next({}, {}, { greetings: [response] }, more).kind).not.toBe("refuse");
   });
 });
 

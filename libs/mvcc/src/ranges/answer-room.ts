@@ -16,7 +16,7 @@ const SCANNED_FRACTION = 1 / 16;
 const LAST_ROWS_MAX = 10_000;
 
 /** A budget for the bytes of key-values that a group of commands, such as an apply batch, reads into memory for its responses. A range that exceeds the budget becomes an `UnreadRange`, and is read later. */
-export class AnswerRoom {
+export class ResponseBudget {
   /** The bytes of the key-values that were measured so far, also of those that did not fit. */
   askedBytes = 0;
   #leftBytes: number;

@@ -1,6 +1,6 @@
 import { upperEndOf } from "../model/key-range";
 import { isSpent, type RangeBudget } from "./range-budget";
-import { answerOf, bytesOf, isFiltered } from "./range-rows";
+import { toResponseKeyValues, bytesOf, isFiltered } from "./range-rows";
 import { versionInLatest } from "../rows/stored-version";
 import type { RangeRequest, RangeResponse, Revision, StoredVersion } from "../model/types";
 import type { ReadView, Row, Tail } from "../model/view";
@@ -21,7 +21,7 @@ export function lastKeys(
   const last = lastVersions(view, request, currentRevision, budget);
   if (last === undefined) return undefined;
   const { versions, count } = last;
-  const kvs = answerOf(view, request, versions);
+  const kvs = toResponseKeyValues(view, request, versions);
   return { revision: currentRevision, kvs, more: count > request.limit, count };
 }
 

@@ -39,7 +39,7 @@ export function needsNoValues(request: RangeRequest): boolean {
 }
 
 /** Converts versions to the key-values of a response. Only now are large values read. */
-export function answerOf(
+export function toResponseKeyValues(
   view: ReadView,
   request: RangeRequest,
   versions: readonly StoredVersion[],

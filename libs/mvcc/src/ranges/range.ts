@@ -3,7 +3,7 @@ import { isEmptyRange, isSingleKey, upperEndOf } from "../model/key-range";
 import { lastKeys } from "./last-keys";
 import { openStoredVersions } from "./open-versions";
 import { isSpent, type RangeBudget } from "./range-budget";
-import { answerOf, bytesOf, needsNoValues, isFiltered, passes } from "./range-rows";
+import { toResponseKeyValues, bytesOf, needsNoValues, isFiltered, passes } from "./range-rows";
 import { SortedRange, type SortedRangeResult } from "./sorted-range";
 import { isLimitedFirst, sortingOf } from "./sorting";
 import type { RangeRequest, RangeResponse, Revision, StoredVersion } from "../model/types";
@@ -119,7 +119,7 @@ function readRangeInKeyOrder(view: ReadView, request: RangeRequest, currentRevis
     if (isList && page !== undefined && (revision < currentRevision || limit >= PAGE_KEYS_MIN))
       view.listed?.({ at: revision, isCurrent: revision === currentRevision, from: request.key, to: upperEndOf(request), ...page });
     const remainder = more && options.counting ? countRemaining(versions, options.budget) : { count: 0, next };
-    const kvs = answerOf(view, request, sortAndLimit(view, request, matches));
+    const kvs = toResponseKeyValues(view, request, sortAndLimit(view, request, matches));
     const response = { revision: currentRevision, kvs, more, count: options.counting ? read + remainder.count : 0 };
     return { response, next: isSingleKey(request) ? undefined : remainder.next };
   } finally {

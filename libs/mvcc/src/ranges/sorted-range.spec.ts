@@ -54,16 +54,16 @@ describe("SortedRange", () => {
 
   it("limits the memory for the response, not the number of rows read", () => {
     const store = filled(["x".repeat(500), "x".repeat(500), "x".repeat(500)]);
-    const answer = (limit: number): unknown => {
+    const respond = (limit: number): unknown => {
       const request = rangeRequest(END, END, { ...newest, limit });
       using sorted = new SortedRange(request, { view: store, revisions: () => store, bytesMax: 800 });
       const result = sorted.step({ bytes: Infinity, rows: Infinity });
       if (result === undefined) throw new Error("there is no answer");
       return "error" in result ? result.error.code : result.response.kvs.map(({ key }) => textOf(key));
     };
-    expect(answer(1)).toEqual(["k2"]);
-    expect(answer(2)).toBe("range-too-large");
-    expect(answer(0)).toBe("range-too-large");
+    expect(respond(1)).toEqual(["k2"]);
+    expect(respond(2)).toBe("range-too-large");
+    expect(respond(0)).toBe("range-too-large");
   });
 
   it("reads one row for the last key of a counted range", () => {

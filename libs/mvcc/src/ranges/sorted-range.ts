@@ -2,7 +2,7 @@ import { invariant } from "@quorate/base";
 import type { MvccError, RangeTooLargeError } from "../model/errors";
 import { openVersions } from "./open-versions";
 import { isSpent, type RangeBudget } from "./range-budget";
-import { answerOf, needsNoValues, passes, sizeOf } from "./range-rows";
+import { toResponseKeyValues, needsNoValues, passes, sizeOf } from "./range-rows";
 import { isLimitedFirst, sortingOf, type Comparator } from "./sorting";
 import type { KeyValue, RangeRequest, RangeResponse, Revision, StoredVersion } from "../model/types";
 import type { ReadView } from "../model/view";
@@ -77,7 +77,7 @@ export class SortedRange implements Disposable {
       let end = kvs.length;
       do this.#budget.bytes -= sizeOf(versions[end++]!, request.keysOnly);
       while (end < versions.length && this.#budget.bytes > 0);
-      for (const kv of answerOf(view, request, versions.slice(kvs.length, end))) kvs.push(kv);
+      for (const kv of toResponseKeyValues(view, request, versions.slice(kvs.length, end))) kvs.push(kv);
     }
     return { response: { revision, kvs, more: selection.hasMore, count: selection.count } };
   }

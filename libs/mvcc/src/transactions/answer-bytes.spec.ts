@@ -1,4 +1,4 @@
-import { isDeletionTooLarge, isTxnTooLarge, type AnswerLimits } from "./answer-bytes";
+import { isDeletionTooLarge, isTxnTooLarge, type ResponseSizeLimits } from "./answer-bytes";
 import { MvccFixture } from "../../testing/mvcc-fixture";
 import { deleteRequest, putRequest, rangeRequest, txnRequest } from "../../testing/requests";
 import { choosePath } from "./txn";
@@ -31,12 +31,12 @@ function prepared(): MvccFixture {
 }
 
 /** The smallest limit that allows the response. */
-function smallestLimit(isTooLarge: (measure: AnswerLimits) => boolean, storedBytes = 1e9): number {
+function smallestLimit(isTooLarge: (measure: ResponseSizeLimits) => boolean, storedBytes = 1e9): number {
   let found = -1;
   prepared().write(({ view, revision }) => {
     const measure = { view, revision, storedBytes, keyValueBytesMax: 1e9 };
     found = 0;
-    while (isTooLarge({ ...measure, answerBytesMax: found })) found += 1;
+    while (isTooLarge({ ...measure, responseBytesMax: found })) found += 1;
   });
   return found;
 }
@@ -79,14 +79,14 @@ describe("the limit of a response", () => {
   it("reads nothing if the store is too small for a large response", () => {
     const storedBytes = 4 * (1 + 32 + 100);
     expect(ofTxn({ success: [get()] }, storedBytes)).toBe(4 * KEY_VALUE);
-    const unreadable = {} as AnswerLimits["view"];
-    const measure = { view: unreadable, revision: 5 as AnswerLimits["revision"], keyValueBytesMax: 100 };
+    const unreadable = {} as ResponseSizeLimits["view"];
+    const measure = { view: unreadable, revision: 5 as ResponseSizeLimits["revision"], keyValueBytesMax: 100 };
     const request = deleteRequest("a", "z");
-    expect(isDeletionTooLarge({ ...measure, storedBytes, answerBytesMax: 2 * storedBytes }, request)).toBe(
+    expect(isDeletionTooLarge({ ...measure, storedBytes, responseBytesMax: 2 * storedBytes }, request)).toBe(
       false,
     );
     expect(() =>
-      isDeletionTooLarge({ ...measure, storedBytes, answerBytesMax: 2 * storedBytes - 1 }, request),
+      isDeletionTooLarge({ ...measure, storedBytes, responseBytesMax: 2 * storedBytes - 1 }, request),
     ).toThrow();
   });
 });

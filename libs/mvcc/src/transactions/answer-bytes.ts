@@ -6,7 +6,7 @@ import type { KeyRange, RangeRequest, Revision, TxnRequest } from "../model/type
 import type { ReadView } from "../model/view";
 
 /** The store and the limits against which the size of a command's response is checked. */
-export interface AnswerLimits {
+export interface ResponseSizeLimits {
   readonly view: ReadView;
   /** The newest revision in `view`. */
   readonly revision: Revision;
@@ -17,16 +17,16 @@ export interface AnswerLimits {
   readonly storedBytes: number;
   /** Maximum size of a key with its value. */
   readonly keyValueBytesMax: number;
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
 }
 
 /** True if a response with all key-values in `keys` would be too large. */
-export function isDeletionTooLarge(limits: AnswerLimits, keys: KeyRange): boolean {
+export function isDeletionTooLarge(limits: ResponseSizeLimits, keys: KeyRange): boolean {
   return isTooLarge(limits, [{ keys }], 0);
 }
 
 /** True if the response to a transaction along `path` would be too large. */
-export function isTxnTooLarge(limits: AnswerLimits, txn: TxnRequest, path: TxnPath): boolean {
+export function isTxnTooLarge(limits: ResponseSizeLimits, txn: TxnRequest, path: TxnPath): boolean {
   const returned: ReturnedRange[] = [];
   let putBytes = 0;
   for (const op of operationsOf(txn, path)) {
@@ -48,14 +48,14 @@ interface ReturnedRange {
   readonly range?: RangeRequest;
 }
 
-function isTooLarge(limits: AnswerLimits, returned: readonly ReturnedRange[], putBytes: number): boolean {
-  const { storedBytes, keyValueBytesMax, answerBytesMax } = limits;
+function isTooLarge(limits: ResponseSizeLimits, returned: readonly ReturnedRange[], putBytes: number): boolean {
+  const { storedBytes, keyValueBytesMax, responseBytesMax } = limits;
   // A row has 32 bytes besides key and value, so a response never needs more than twice the size of the store.
   const wholeStoreBytes = 2 * storedBytes;
   let upperBoundBytes = putBytes;
   for (const { keys } of returned) upperBoundBytes += isSingleKey(keys) ? Math.min(wholeStoreBytes, keyValueBytesMax) : wholeStoreBytes;
-  if (upperBoundBytes <= answerBytesMax) return false;
-  let bytesLeft = answerBytesMax - putBytes;
+  if (upperBoundBytes <= responseBytesMax) return false;
+  let bytesLeft = responseBytesMax - putBytes;
   for (const returnedRange of returned) {
     bytesLeft -= measureReturnedBytes(limits, returnedRange, bytesLeft);
     if (bytesLeft < 0) return true;
@@ -64,7 +64,7 @@ function isTooLarge(limits: AnswerLimits, returned: readonly ReturnedRange[], pu
 }
 
 /** Adds up the size of the key-values, and stops once it exceeds `bytesMax`. */
-function measureReturnedBytes({ view, revision }: AnswerLimits, { keys, range }: ReturnedRange, bytesMax: number): number {
+function measureReturnedBytes({ view, revision }: ResponseSizeLimits, { keys, range }: ReturnedRange, bytesMax: number): number {
   const limit = range !== undefined && range.limit > 0 ? range.limit : Number.MAX_SAFE_INTEGER;
   const readRevision = range !== undefined && range.revision > 0 ? range.revision : revision;
   const stopsAtLimit = range === undefined || (range.sortOrder === "none" && !isFiltered(range));

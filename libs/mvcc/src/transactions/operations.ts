@@ -1,5 +1,5 @@
 import { binaryString } from "@quorate/base";
-import type { AnswerRoom } from "../ranges/answer-room";
+import type { ResponseBudget } from "../ranges/answer-room";
 import { isSingleKey, rangeContains } from "../model/key-range";
 import { range } from "../ranges/range";
 import { withValue } from "../rows/stored-version";
@@ -40,7 +40,7 @@ export class Operations {
 
   constructor(
     private readonly store: TxnStore,
-    private readonly room: AnswerRoom,
+    private readonly room: ResponseBudget,
   ) {
     this.#startRevision = store.visibleRevision;
     room.beginCommand();

@@ -8,7 +8,7 @@ import {
   revision,
   txnRequest,
 } from "../../testing/requests";
-import { AnswerRoom } from "../ranges/answer-room";
+import { ResponseBudget } from "../ranges/answer-room";
 import { ReadTxn, type ReadTxnResult } from "./read-txn";
 import { choosePath, runTxn } from "./txn";
 import type { RangeRequest, RequestOp, TxnRequest } from "../model/types";
@@ -25,11 +25,11 @@ function filled(keys: number, value = "v"): MvccFixture {
   return store;
 }
 
-function begin(store: MvccFixture, txn: TxnRequest, answerBytesMax = Infinity): ReadTxn {
+function begin(store: MvccFixture, txn: TxnRequest, responseBytesMax = Infinity): ReadTxn {
   return new ReadTxn(txn, {
     view: store,
     revisions: () => store,
-    answerBytesMax,
+    responseBytesMax,
   });
 }
 
@@ -73,7 +73,7 @@ describe("ReadTxn", () => {
             throw new Error("it only reads");
           };
           const whole = { view: store, visibleRevision: at, put: refuse, deleteRange: refuse };
-          const response = runTxn(whole, txn, choosePath(store, txn, at), new AnswerRoom(Infinity));
+          const response = runTxn(whole, txn, choosePath(store, txn, at), new ResponseBudget(Infinity));
           let changes = 0;
           const { result } = finish(begin(store, txn), rows, () => {
             const key = `k${(changes += 3) % 25}`;

@@ -27,7 +27,7 @@ export interface ReadTxnSource {
   /** Returns the revisions of the view, which may rise between two steps. */
   readonly revisions: () => StoreRevisions;
   /** The size limit of the response. Once it is reached, the remaining ranges are left unread. */
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
 }
 
 export type ReadTxnResult = { readonly response: TxnResponse } | { readonly error: MvccError };
@@ -54,7 +54,7 @@ export class ReadTxn implements Disposable {
   /** The oldest revision that the steps read. */
   #oldestRevision = Number.POSITIVE_INFINITY;
   #restarts = 0;
-  #answerBytes = 0;
+  #responseBytes = 0;
 
   constructor(
     private readonly txn: TxnRequest,
@@ -80,7 +80,7 @@ export class ReadTxn implements Disposable {
   *#run(): Steps<ReadTxnResult> {
     const { revision, compactRevision } = this.source.revisions();
     this.#oldestRevision = revision;
-    this.#answerBytes = 0;
+    this.#responseBytes = 0;
     let succeeded = true;
     for (const compare of this.txn.compare) succeeded &&= yield* this.#evaluateCompare(compare, revision);
     const requests: RangeRequest[] = [];
@@ -137,7 +137,7 @@ export class ReadTxn implements Disposable {
     let count = 0;
     let more = false;
     for (let key: Uint8Array | undefined = request.key; key !== undefined;) {
-      if (this.#answerBytes >= this.source.answerBytesMax) return undefined;
+      if (this.#responseBytes >= this.source.responseBytesMax) return undefined;
       while (isSpent(this.#budget)) yield;
       // After the limit, one more key is read to set `more`. The remaining keys are only counted.
       const isProbe = limit > 0 && kvs.length >= limit;
@@ -160,8 +160,8 @@ export class ReadTxn implements Disposable {
   }
 
   *#readSorted(request: RangeRequest): Steps<RangeResponse | undefined> {
-    const { view, revisions, answerBytesMax } = this.source;
-    const bytesMax = answerBytesMax - this.#answerBytes;
+    const { view, revisions, responseBytesMax } = this.source;
+    const bytesMax = responseBytesMax - this.#responseBytes;
     using sorted = new SortedRange(request, { view, revisions, bytesMax });
     let result = sorted.step(this.#budget);
     for (; result === undefined; result = sorted.step(this.#budget)) yield;
@@ -171,7 +171,7 @@ export class ReadTxn implements Disposable {
   }
 
   #addToResponseSize(kv: KeyValue): KeyValue {
-    this.#answerBytes += bytesOf(kv);
+    this.#responseBytes += bytesOf(kv);
     return kv;
   }
 }

@@ -1,5 +1,5 @@
 import { textOf } from "@quorate/base";
-import { AnswerRoom } from "../ranges/answer-room";
+import { ResponseBudget } from "../ranges/answer-room";
 import { checkTxn, choosePath, runTxn } from "./txn";
 import { MvccFixture } from "../../testing/mvcc-fixture";
 import {
@@ -44,7 +44,7 @@ function run(parts: Partial<TxnRequest>, store = prepared()): TxnResponse | Mvcc
     const path = choosePath(session.view, request, session.revision);
     result =
       checkTxn(session.view, request, path, session, leases) ??
-      runTxn(session, request, path, new AnswerRoom(Infinity));
+      runTxn(session, request, path, new ResponseBudget(Infinity));
   });
   return result!;
 }

@@ -1,5 +1,5 @@
 import { assertNever, invariant } from "@quorate/base";
-import type { AnswerRoom } from "../ranges/answer-room";
+import type { ResponseBudget } from "../ranges/answer-room";
 import { checkPutOfTxn, checkRangeOfTxn, type LeaseTable, type StoreRevisions } from "./checks";
 import { holds } from "./compare";
 import type { MvccError } from "../model/errors";
@@ -104,7 +104,7 @@ export function runTxn(
   store: TxnStore,
   txn: TxnRequest,
   path: TxnPath,
-  budget: AnswerRoom | undefined,
+  budget: ResponseBudget | undefined,
 ): TxnResponse {
   if (budget === undefined) applyWritesOnly(store, operationsOf(txn, path));
   const responses =

@@ -42,7 +42,7 @@ describe("batches of calls", () => {
         { kind: "txn", bytes: next },
       ]),
     );
-    const answers = decodeBatchResponse(
+    const responses = decodeBatchResponse(
       encodeBatchResponse([
         { ok: true, bytes },
         { ok: true, bytes: next },
@@ -50,7 +50,7 @@ describe("batches of calls", () => {
     );
     for (const decoded of [
       calls,
-      answers.map((answer) => (answer.ok ? answer : { bytes: next.subarray(1) })),
+      responses.map((response) => (response.ok ? response : { bytes: next.subarray(1) })),
     ])
       expect(decoded.map((part) => Buffer.compare(part.bytes, part === decoded[0] ? bytes : next))).toEqual([
         0, 0,

@@ -13,7 +13,7 @@ export interface BatchCall {
 }
 
 /** The response to one call: an encoded etcdserverpb response, or an error as in gRPC. */
-export type BatchAnswer =
+export type BatchCallResult =
   | { readonly ok: true; readonly bytes: Uint8Array }
   | {
       readonly ok: false;
@@ -50,18 +50,18 @@ function callFromWire(call: quorate.api.v1.Call.$Properties): BatchCall {
 }
 
 /** Encodes one result for each call, in the order of the calls. */
-export function encodeBatchResponse(answers: readonly BatchAnswer[]): Uint8Array {
+export function encodeBatchResponse(responses: readonly BatchCallResult[]): Uint8Array {
   return wire.BatchResponse.encode({
-    answers: answers.map((answer) =>
-      answer.ok
-        ? { ok: answer.bytes }
+    answers: responses.map((response) =>
+      response.ok
+        ? { ok: response.bytes }
         : {
             error: {
-              code: answer.code,
-              message: answer.message,
-              unknownOutcome: answer.unknownOutcome,
-              name: answer.name ?? null,
-              details: answer.details ?? null,
+              code: response.code,
+              message: response.message,
+              unknownOutcome: response.unknownOutcome,
+              name: response.name ?? null,
+              details: response.details ?? null,
             },
           },
     ),
@@ -69,7 +69,7 @@ export function encodeBatchResponse(answers: readonly BatchAnswer[]): Uint8Array
 }
 
 /** Returns the bytes that precede a response of this size in an encoded batch response. Encoded entries can be concatenated, so a large response needs no copy. */
-export function batchAnswerHead(responseBytes: number): Uint8Array {
+export function encodeBatchEntryHead(responseBytes: number): Uint8Array {
   const ok = firstFieldHead(responseBytes);
   return Uint8Array.from([...firstFieldHead(ok.length + responseBytes), ...ok]);
 }
@@ -83,11 +83,11 @@ function firstFieldHead(length: number): number[] {
 }
 
 /** The responses are views into `bytes`. @throws {DecodeError} */
-export function decodeBatchResponse(bytes: Uint8Array): BatchAnswer[] {
-  return decodeMessage("BatchResponse", wire.BatchResponse, bytes).answers.map((answer) => {
-    if (answer.ok) return { ok: true, bytes: answer.ok };
-    if (answer.error) {
-      const { code, message, unknownOutcome, name, details } = answer.error;
+export function decodeBatchResponse(bytes: Uint8Array): BatchCallResult[] {
+  return decodeMessage("BatchResponse", wire.BatchResponse, bytes).answers.map((response) => {
+    if (response.ok) return { ok: true, bytes: response.ok };
+    if (response.error) {
+      const { code, message, unknownOutcome, name, details } = response.error;
       return {
         ok: false,
         code: code ?? 0,

@@ -54,7 +54,7 @@ export class Witness {
   #recentClaims = { count: 0, object: "", at: 0 };
   /** True if a configuration has had an object since this member started. */
   wasInUse = false;
-  /** For how many ticks other members let a leader claim first. See the input `witness-answered`. */
+  /** For how many ticks other members let a leader claim first. See the input `witness-handleResponse`. */
   headStartTicks = Infinity;
 
   constructor(
@@ -187,7 +187,7 @@ export class Witness {
    * @returns True if the response brings a claim that was not known.
    * @throws {InvariantError} The store has confirmed two halves, so both may have committed entries.
    */
-  answered(witnessKey: string, state: ObjectState): boolean {
+  handleResponse(witnessKey: string, state: ObjectState): boolean {
     const tracked = this.#objects.get(witnessKey);
     if (tracked === undefined) return false;
     const confirmed = this.#claims.get(witnessKey);

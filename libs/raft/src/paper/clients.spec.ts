@@ -10,7 +10,7 @@ function established(): LoneMember {
   return one;
 }
 
-const answer = (now: number, round: number) =>
+const respond = (now: number, round: number) =>
   ({ kind: "heartbeat-response", term: term(now), round, needsSnapshot: false }) as const;
 
 describe("Commands (§8)", () => {
@@ -53,11 +53,11 @@ describe("Reads (§8)", () => {
     one.clear();
     const id = one.read();
     one.tick();
-    one.receive(2, answer(2, one.sent("heartbeat").at(-1)!.message.round));
+    one.receive(2, respond(2, one.sent("heartbeat").at(-1)!.message.round));
     expect(one.did("read-ready")).toEqual([]);
     one.acknowledge(2, 2);
     one.tick();
-    one.receive(2, answer(2, one.sent("heartbeat").at(-1)!.message.round));
+    one.receive(2, respond(2, one.sent("heartbeat").at(-1)!.message.round));
     expect(one.did("read-ready")).toMatchObject([{ ids: [id], index: 2 }]);
   });
 
@@ -69,9 +69,9 @@ describe("Reads (§8)", () => {
     const id = one.read();
     const after = one.sent("heartbeat")[0]!.message.round;
     expect(after).toBeGreaterThan(before);
-    one.receive(2, answer(1, before));
+    one.receive(2, respond(1, before));
     expect(one.did("read-ready")).toEqual([]);
-    one.receive(2, answer(1, after));
+    one.receive(2, respond(1, after));
     expect(one.did("read-ready")).toMatchObject([{ ids: [id], index: 1 }]);
   });
 
@@ -81,7 +81,7 @@ describe("Reads (§8)", () => {
     const { round } = one.sent("heartbeat")[0]!.message;
     one.propose("x");
     one.acknowledge(2, 2, 0);
-    one.receive(3, answer(1, round));
+    one.receive(3, respond(1, round));
     expect(one.did("read-ready")).toMatchObject([{ index: 1 }]);
   });
 

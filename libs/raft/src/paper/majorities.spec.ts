@@ -16,10 +16,10 @@ describe.each([
   const others = Array.from({ length: voters - 1 }, (_, at) => at + 2);
 
   /** Lets the other voters answer one after another. @returns How many voters it took, with member 1. */
-  function votersUntil(isDone: () => boolean, answer: (voter: number) => void): number {
+  function votersUntil(isDone: () => boolean, respond: (voter: number) => void): number {
     for (const [at, voter] of others.entries()) {
       if (isDone()) return at + 1;
-      answer(voter);
+      respond(voter);
     }
     return isDone() ? voters : Infinity;
   }

@@ -197,7 +197,7 @@ export class FollowerRole implements RoleBehaviour {
   }
 
   #onReadIndexResponse(id: number, index: LogIndex | undefined): void {
-    const ids = this.#reads.answered(id);
+    const ids = this.#reads.completeBatch(id);
     if (ids.length === 0) return;
     if (index === undefined) this.#member.failReads(ids, "leader-changed");
     else this.#member.emit({ kind: "read-ready", ids, index });

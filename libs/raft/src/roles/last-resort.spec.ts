@@ -174,8 +174,8 @@ describe("a voter that has lost entries which the candidate lacks", () => {
 });
 
 describe("a candidate that gets unsure votes", () => {
-  /** @returns Whether member 1 leads after these responses, which come in the order of `answers`. */
-  function wins(sets: object, answers: readonly (readonly [number, boolean | "unsure"])[]): boolean {
+  /** @returns Whether member 1 leads after these responses, which come in the order of `responses`. */
+  function wins(sets: object, responses: readonly (readonly [number, boolean | "unsure"])[]): boolean {
     const candidate = new LoneMember({ log, commit: 4 });
     const { incoming, outgoing = [], ...objects } = sets as { incoming: number[]; outgoing?: number[] };
     const voters = { incoming: incoming.map(member), outgoing: outgoing.map(member), learners: [] };
@@ -187,13 +187,13 @@ describe("a candidate that gets unsure votes", () => {
     candidate.tickUntilCampaign();
     for (const kind of ["pre-vote-response", "vote-response"] as const) {
       const now = candidate.status.term;
-      for (const [from, answer] of answers)
+      for (const [from, response] of responses)
         candidate.receive(from, {
           kind,
-          term: term(now + Number(kind === "pre-vote-response" && answer === true)),
-          granted: answer === true,
+          term: term(now + Number(kind === "pre-vote-response" && response === true)),
+          granted: response === true,
           committed: undefined,
-          ...(answer === "unsure" && { unsure: true }),
+          ...(response === "unsure" && { unsure: true }),
         });
     }
     return candidate.status.role === "leader";
@@ -211,7 +211,7 @@ describe("a candidate that gets unsure votes", () => {
     ["or by a claim", { ...replacing, outgoingObject: "o" }, [[2, true], [3, "unsure"]], false],
     ["loses without the vote of a quorum", replacing, [[2, true], [3, false]], false],
     ["loses if it doesn't know the voters before the last change", { incoming: [1, 2] }, [[2, "unsure"]], false],
-  ] as const)("%s", (_, sets, answers, expected) => {
-    expect(wins(sets, answers)).toBe(expected);
+  ] as const)("%s", (_, sets, responses, expected) => {
+    expect(wins(sets, responses)).toBe(expected);
   });
 });

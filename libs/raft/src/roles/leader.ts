@@ -133,11 +133,11 @@ export class LeaderRole implements RoleBehaviour {
         return this.#onAppendResponse(from, message);
       case "heartbeat-response":
         if (message.needsSnapshot) this.#startSnapshot(from);
-        this.#tracker.peer(from)?.heartbeatAnswered(this.#member.log.lastIndex);
+        this.#tracker.peer(from)?.onHeartbeatResponse(this.#member.log.lastIndex);
         return this.#onRoundResponse(from, message.round);
       case "read-index":
         if (!this.#reads.addPeer({ member: from, id: message.id }))
-          this.#answerRead(from, message.id, undefined);
+          this.#respondToRead(from, message.id, undefined);
         return;
       default:
         return; // a late vote
@@ -230,7 +230,7 @@ export class LeaderRole implements RoleBehaviour {
   leave(): void {
     const { own: local, peers } = this.#reads.drain();
     this.#member.failReads(local, "leader-changed");
-    for (const read of peers) this.#answerRead(read.member, read.id, undefined);
+    for (const read of peers) this.#respondToRead(read.member, read.id, undefined);
     this.#member.log.forgetFetched();
     this.#snapshots.leave();
   }
@@ -273,7 +273,7 @@ export class LeaderRole implements RoleBehaviour {
         const { state, match } = this.#tracker.peer(voter)!.progress;
         return state === "snapshot" ? (0 as LogIndex) : match;
       },
-      answers: (voter) =>
+      isResponsive: (voter) =>
         this.#rounds.sentSince(this.#tracker.peer(voter)!.activeRound, this.#quorumWindowStart),
     });
   }
@@ -378,7 +378,7 @@ export class LeaderRole implements RoleBehaviour {
 
   #onRoundResponse(from: MemberId, round: number): void {
     invariant(round <= this.#rounds.current, "only rounds that were sent are answered", { from, round });
-    this.#tracker.peer(from)?.answeredRound(round);
+    this.#tracker.peer(from)?.recordRoundAck(round);
     this.#confirmReads();
   }
 
@@ -404,10 +404,10 @@ export class LeaderRole implements RoleBehaviour {
     if (confirmed === undefined) return;
     const { index, reads } = confirmed;
     if (reads.own.length > 0) this.#member.emit({ kind: "read-ready", ids: reads.own, index });
-    for (const read of reads.peers) this.#answerRead(read.member, read.id, index);
+    for (const read of reads.peers) this.#respondToRead(read.member, read.id, index);
   }
 
-  #answerRead(to: MemberId, id: number, index: LogIndex | undefined): void {
+  #respondToRead(to: MemberId, id: number, index: LogIndex | undefined): void {
     this.#member.send(to, { kind: "read-index-response", term: this.#member.term, id, index });
   }
 }

@@ -10,7 +10,7 @@ function follower(): LoneMember {
 }
 
 describe("reads at a follower", () => {
-  const answer = (one: LoneMember, id: number, index: number | undefined): void =>
+  const respond = (one: LoneMember, id: number, index: number | undefined): void =>
     one.receive(2, { kind: "read-index-response", term: term(1), id, index: index as never });
 
   it("are refused beyond the limit, and all fail when the term ends", () => {
@@ -26,11 +26,11 @@ describe("reads at a follower", () => {
 
   it("take only the response to their own request, and fail if that has no index", () => {
     const one = follower();
-    answer(one, 5, 1);
+    respond(one, 5, 1);
     const ids = [one.read()];
     const { id } = one.sent("read-index")[0]!.message;
-    answer(one, id + 1, 1);
-    answer(one, id, undefined);
+    respond(one, id + 1, 1);
+    respond(one, id, undefined);
     expect([one.did("read-ready"), one.did("read-failed")]).toMatchObject([
       [],
       [{ ids, reason: "leader-changed" }],

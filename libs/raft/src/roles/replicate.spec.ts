@@ -40,12 +40,12 @@ describe("a leader", () => {
   ])("keeps a %s link to a learner busy, and its queue short", (_what, delayTicks, entriesPerTick) => {
     const ticks = delayTicks > 0 ? 150 : 40;
     const leader = leaderWith(9000, 3000);
-    const answers: { readonly due: number; readonly match: number }[] = [];
+    const responses: { readonly due: number; readonly match: number }[] = [];
     let freeAt = 0;
     for (let now = 0; now < ticks; now += 1) {
       for (const { entries } of appendsTo(leader, FAR)) {
         freeAt = Math.max(freeAt, now) + entries.length / entriesPerTick(now);
-        answers.push({ due: freeAt + delayTicks, match: entries.at(-1)!.index });
+        responses.push({ due: freeAt + delayTicks, match: entries.at(-1)!.index });
       }
       if (now >= ticks - 10) {
         expect(freeAt - now).toBeGreaterThanOrEqual(1);
@@ -53,8 +53,8 @@ describe("a leader", () => {
       }
       leader.clear();
       tick(leader);
-      while (answers.length > 0 && answers[0]!.due <= now + 1)
-        leader.acknowledge(FAR, answers.shift()!.match);
+      while (responses.length > 0 && responses[0]!.due <= now + 1)
+        leader.acknowledge(FAR, responses.shift()!.match);
     }
   });
 

@@ -19,7 +19,7 @@ export function isSticky(member: RaftMember, role: RoleBehaviour): boolean {
  * Answers a pre-vote. The response doesn't depend on the role and changes nothing here. Even a pre-vote with a lower
  * term gets a refusal, because it tells a candidate that was cut off the current term.
  */
-export function answerPreVote(
+export function respondToPreVote(
   member: RaftMember,
   role: RoleBehaviour,
   from: MemberId,
@@ -41,7 +41,7 @@ export function answerPreVote(
 }
 
 /** Answers a vote request of the current term. A granted or unsure vote is sent once it is durable. */
-export function answerVote(member: RaftMember, role: RoleBehaviour, from: MemberId, message: Vote): void {
+export function respondToVote(member: RaftMember, role: RoleBehaviour, from: MemberId, message: Vote): void {
   const isVoteAvailable = member.vote === from || (member.vote === undefined && role.leader === undefined);
   const mayVote = message.transfer || !isSticky(member, role);
   const granted = isVoteAvailable && mayVote && member.isUpToDate(message.last);

@@ -8,14 +8,14 @@ import type { LogIndex, MemberId } from "../types";
 /** How long a responsive voter may take to store an entry before the leader claims the witness without it, in election timeouts. */
 const STORE_TIMEOUTS = 3;
 /** How long check-quorum waits for the response to a claim, in election timeouts. A leader without a quorum commits nothing, so it may stay. */
-const ANSWER_TIMEOUTS = 1;
+const RESPONSE_TIMEOUTS = 1;
 
 export interface WitnessKeeperDependencies {
   readonly member: RaftMember;
   /** The last entry that another voter holds durably. 0 if that is not known, or if it needs a snapshot. */
   readonly matchOf: (voter: MemberId) => LogIndex;
   /** Whether another voter has answered a round of the last election timeout. */
-  readonly answers: (voter: MemberId) => boolean;
+  readonly isResponsive: (voter: MemberId) => boolean;
 }
 
 /** Decides for a leader when it claims a witness object, when it needs a new one, and when a change of the objects is finished. */
@@ -45,7 +45,7 @@ export class WitnessKeeper {
 
   /** True if the leader may stay without a quorum. Meanwhile it commits nothing and confirms no read, but a claim needs no election. */
   get awaitsClaim(): boolean {
-    return this.#isClaiming && this.#ticksWithoutQuorum <= this.#toTicks(ANSWER_TIMEOUTS);
+    return this.#isClaiming && this.#ticksWithoutQuorum <= this.#toTicks(RESPONSE_TIMEOUTS);
   }
 
   get status(): WitnessStatus {
@@ -125,7 +125,7 @@ export class WitnessKeeper {
   }
 
   #isPresent(voter: MemberId): boolean {
-    const { member, answers: isResponsive } = this.dependencies;
+    const { member, isResponsive } = this.dependencies;
     return voter === member.id || (isResponsive(voter) && this.#now >= (this.#stoppingUntil.get(voter) ?? 0));
   }
 

@@ -42,7 +42,7 @@ export class OutgoingSnapshots {
     const { progress } = peer;
     // Opened only after the member has answered. For an unreachable member, views would be opened and closed again and
     // again.
-    if (progress.state !== "snapshot" || !progress.answered) return;
+    if (progress.state !== "snapshot" || !progress.responded) return;
     const { transfer, at: view } = progress;
     if (!this.#open.has(to)) {
       this.#open.set(to, transfer);

@@ -71,7 +71,7 @@ export class Inflights {
     ) {
       this.#sent.shift();
       this.#bytes -= oldest.bytes;
-      this.pace.answered(oldest.queued, this.#tick - oldest.tick);
+      this.pace.recordAck(oldest.queued, this.#tick - oldest.tick);
     }
   }
 }

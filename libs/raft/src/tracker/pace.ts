@@ -31,7 +31,7 @@ export class Pace {
    *
    * @param bytesInFlight The bytes in flight when the append was sent, including its own.
    */
-  answered(bytesInFlight: number, ticks: number): void {
+  recordAck(bytesInFlight: number, ticks: number): void {
     // So few bytes make no queue. If they take long, the link is long or the disk is slow, and a smaller window wouldn't help.
     if (bytesInFlight <= 2 * this.bytesMin || ticks < this.#baseRoundTripTicks) this.#baseRoundTripTicks = ticks;
     // The response may have come just before the next tick.

@@ -34,7 +34,7 @@ describe("a peer", () => {
       () => peer.restarted(at(6)),
       () => peer.needSnapshot(1, at(1)),
     ]) {
-      peer.heartbeatAnswered(at(9));
+      peer.onHeartbeatResponse(at(9));
       interrupt();
       peer.accepted(at(5));
       expect(peer.appendDue).toBe(false);
@@ -66,9 +66,9 @@ describe("a peer", () => {
     peer.snapshotOpened(2, VIEW);
     expect(peer.progress).toHaveProperty("at", undefined);
     peer.snapshotOpened(1, VIEW);
-    peer.heartbeatAnswered(at(9));
+    peer.onHeartbeatResponse(at(9));
     peer.snapshotClosed(3);
-    expect(peer.progress).toEqual({ state: "snapshot", match: 5, next: 8, transfer: 3, answered: false });
+    expect(peer.progress).toEqual({ state: "snapshot", match: 5, next: 8, transfer: 3, responded: false });
   });
 
   it("that needs no snapshot ignores what happens to views", () => {

@@ -21,7 +21,7 @@ export type Progress =
       readonly transfer: number;
       readonly at: StateView | undefined;
       /** True if the follower has answered since the last offer of the snapshot. */
-      answered: boolean;
+      responded: boolean;
     };
 
 /** A paced window has this many appends, so that the link stays busy while a response is under way. */
@@ -122,7 +122,7 @@ export class Peer {
     if (this.#progress.state === "replicate") this.#progress.inflights.tick();
   }
 
-  answeredRound(round: number): void {
+  recordRoundAck(round: number): void {
     this.#ackedRound = Math.max(this.#ackedRound, round);
   }
 
@@ -131,9 +131,9 @@ export class Peer {
    * snapshot offers are repeated. In "replicate", the next append is sent even if it is empty. The member rejects it
    * if earlier entries are missing, and probing starts. Unlike a timer, this needs no estimate of the round-trip time.
    */
-  heartbeatAnswered(last: LogIndex): void {
+  onHeartbeatResponse(last: LogIndex): void {
     if (this.#progress.state === "probe") this.#progress.paused = false;
-    else if (this.#progress.state === "snapshot") this.#progress.answered = true;
+    else if (this.#progress.state === "snapshot") this.#progress.responded = true;
     else if (this.#progress.match < last) this.#resendDue = true;
   }
 
@@ -207,7 +207,7 @@ export class Peer {
   needSnapshot(transfer: number, next: LogIndex): void {
     if (this.#progress.state === "snapshot") return;
     const { match } = this.#progress;
-    this.#progress = { state: "snapshot", match, next, transfer, at: undefined, answered: false };
+    this.#progress = { state: "snapshot", match, next, transfer, at: undefined, responded: false };
     this.#resendDue = false;
   }
 
@@ -218,14 +218,14 @@ export class Peer {
   }
 
   snapshotOffered(): void {
-    if (this.#progress.state === "snapshot") this.#progress.answered = false;
+    if (this.#progress.state === "snapshot") this.#progress.responded = false;
   }
 
   /** The view was closed before the member had all of it. Another one is opened when the member answers again. */
   snapshotClosed(nextTransfer: number): void {
     const progress = this.#progress;
     if (progress.state !== "snapshot") return;
-    this.#progress = { ...progress, transfer: nextTransfer, at: undefined, answered: false };
+    this.#progress = { ...progress, transfer: nextTransfer, at: undefined, responded: false };
   }
 
   /** The member restarted and may have lost unsynced entries, so nothing is known about its log. */

@@ -4,13 +4,13 @@ import type { RaftEffect } from "../../src/effect";
 import type { RaftStatus } from "../../src/status";
 import { isQuorum } from "../naive-quorum";
 import type { SimulatedMember } from "../simulated-member";
-import type { WitnessAnswer, WitnessRequest, WitnessStore } from "../witness-store";
+import type { WitnessResponse, WitnessRequest, WitnessStore } from "../witness-store";
 import type { OperatedCluster, RandomOperator } from "./random-operator";
 
 /** A request on its way to the store, or a response on its way back. */
 interface InFlightMessage {
   readonly member: SimulatedMember;
-  readonly message: WitnessRequest | WitnessAnswer;
+  readonly message: WitnessRequest | WitnessResponse;
 }
 
 /** Simulates the link to the witness's store, and the shell's part of the protocol. Requests and responses are lost, late and repeated, also across a crash of their member, and somebody deletes objects. */
@@ -90,6 +90,6 @@ export class RandomWitness {
     const winner = this.store.claims.get(message.object);
     if (winner !== undefined && message.claim?.some((id) => !winner.includes(id)) === true)
       this.cluster.occurrences.note("claim refused");
-    this.#inFlight.push({ member, message: this.store.answer(message) });
+    this.#inFlight.push({ member, message: this.store.respond(message) });
   }
 }

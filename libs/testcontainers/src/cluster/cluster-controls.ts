@@ -246,15 +246,15 @@ export class ClusterControls implements TestServices {
   #leader(): Promise<ControlledMember> {
     return until("a leader", SERVING_TIMEOUT_MS, async () => {
       const running = this.#membersWithHealthy("kv-gateway");
-      const answers = await Promise.all(
+      const responses = await Promise.all(
         running.map(async (member) => {
           const status = await statusOf(member.clientEndpoint).catch(() => undefined);
           return status === undefined ? [] : [{ member, ...status }];
         }),
       );
-      const [newest] = answers.flat().sort((a, b) => b.term - a.term);
+      const [newest] = responses.flat().sort((a, b) => b.term - a.term);
       if (newest?.member.services === undefined)
-        return answers.flat().find(({ memberId }) => memberId === newest?.leaderId)?.member;
+        return responses.flat().find(({ memberId }) => memberId === newest?.leaderId)?.member;
       // The leader's own gateway may be stopped.
       const leader = (await namesOf(newest.member.clientEndpoint)).get(newest.leaderId);
       return this.#membersWithHealthy("raft-node").find(({ name }) => name === leader);

@@ -10,9 +10,9 @@ export interface MemberStatus {
 /** Returns whether a member serves and has caught up with the leader. @param excluded A check that may fail. */
 export async function isReady(endpoint: string, excluded?: string): Promise<boolean> {
   const query = excluded === undefined ? "" : `?exclude=${excluded}`;
-  const answer = await fetch(`${endpoint}/readyz${query}`, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });
-  await answer.text(); // frees the connection
-  return answer.ok;
+  const response = await fetch(`${endpoint}/readyz${query}`, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });
+  await response.text(); // frees the connection
+  return response.ok;
 }
 
 export async function statusOf(endpoint: string): Promise<MemberStatus> {
@@ -39,12 +39,12 @@ export async function namesOf(endpoint: string): Promise<ReadonlyMap<string, str
 }
 
 async function postJson(endpoint: string, operation: string, request: object = {}): Promise<unknown> {
-  const answer = await fetch(`${endpoint}/v3/${operation}`, {
+  const response = await fetch(`${endpoint}/v3/${operation}`, {
     method: "POST",
     body: JSON.stringify(request),
     signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
   });
-  const text = await answer.text();
-  if (!answer.ok) throw new Error(`${endpoint} answers ${answer.status}: ${text}`);
+  const text = await response.text();
+  if (!response.ok) throw new Error(`${endpoint} answers ${response.status}: ${text}`);
   return JSON.parse(text);
 }

@@ -23,22 +23,22 @@ describe("startTestCluster", () => {
 
   it("gives addresses for etcd clients, and options to the member", async () => {
     const put = { requestPut: { key: "YQ==", value: "MQ==" } };
-    const answer = await fetch(`${store.getClientEndpoints()[0]}/v3/kv/txn`, {
+    const response = await fetch(`${store.getClientEndpoints()[0]}/v3/kv/txn`, {
       method: "POST",
       body: JSON.stringify({ success: [put, { requestPut: { key: "Yg==", value: "MQ==" } }] }),
     });
-    expect(await answer.text()).toContain("too many operations");
+    expect(await response.text()).toContain("too many operations");
   });
 
   it("lets services talk to each other over its broker", async () => {
-    const [asking, answering] = await Promise.all(
+    const [asking, responding] = await Promise.all(
       [1, 2].map(() => connect({ servers: store.getNatsUrls(), maxReconnectAttempts: 0 })),
     );
-    answering!.subscribe("orders.new", { callback: (_error, message) => void message.respond(message.data) });
-    await answering!.flush();
+    responding!.subscribe("orders.new", { callback: (_error, message) => void message.respond(message.data) });
+    await responding!.flush();
     const { data } = await asking!.request("orders.new", Buffer.from("order 7"), { timeout: WITHIN_MS });
     expect(Buffer.from(data).toString()).toBe("order 7");
-    await Promise.all([asking!.close(), answering!.close()]);
+    await Promise.all([asking!.close(), responding!.close()]);
   });
 
   it("deletes keys and leases between tests, which open watches hear", async () => {

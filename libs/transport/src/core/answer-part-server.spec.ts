@@ -16,8 +16,8 @@ function build(faults: Partial<NetworkFaults> = {}) {
   );
   const [server, client] = [network.connect("server"), network.connect("client")];
   /** Returns the response to a request and the time when it arrived. */
-  const ask = (answerBytes: number, timeoutMs = 1000): RequestResult | undefined => {
-    const payload = new Uint8Array(answerBytes).map((_, at) => at * 7);
+  const ask = (responseBytes: number, timeoutMs = 1000): RequestResult | undefined => {
+    const payload = new Uint8Array(responseBytes).map((_, at) => at * 7);
     const subscription = server.subscribe("x", ({ reply }) => {
       expect(server.publish(reply!, payload, { headers: { Kind: "large" } })).toBe(true);
     });

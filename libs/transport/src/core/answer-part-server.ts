@@ -44,7 +44,7 @@ export function partsOf(payload: ByteSource, partBytes: number): HeldParts {
 }
 
 /** The sender's side: serves the parts of a response. */
-export class AnswerPartServer {
+export class ResponsePartServer {
   #expiryTimer: Timer | undefined;
 
   /** @param forget Called once, when no more requests come. */

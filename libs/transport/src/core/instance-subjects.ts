@@ -44,15 +44,15 @@ export interface ToldInstance {
 export interface Probe {
   readonly headers: Headers;
   /** Reads the headers of its response. Returns `undefined` for a release without instance subjects. */
-  readonly read: (answer: Headers | undefined) => ToldInstance | undefined;
+  readonly read: (response: Headers | undefined) => ToldInstance | undefined;
 }
 
 export function newProbe(): Probe {
   const mask = newSecret();
   return {
     headers: { ...ECHO_HEADERS, [MASK_HEADER]: mask },
-    read: (answer) => {
-      const [state, masked = "", connection = ""] = answer?.[INSTANCE_HEADER]?.split(" ") ?? [];
+    read: (response) => {
+      const [state, masked = "", connection = ""] = response?.[INSTANCE_HEADER]?.split(" ") ?? [];
       if (groupSubjectOf(masked) === undefined) return undefined;
       const subject = toggleMask(masked, mask);
       return { state: state === "ready" || state === "spread" ? state : "unready", subject, connection };
@@ -120,7 +120,7 @@ export class InstanceSubjects {
       receiveFromGroup: (message) => {
         const mask = options.subjects.includes(message.subject) ? readProbeMask(message) : undefined;
         if (mask === undefined) options.sawRequestOfGroup?.(message);
-        else this.#answerProbe(message, mask, this.#currentToken(registration, message.subject));
+        else this.#respondToProbe(message, mask, this.#currentToken(registration, message.subject));
         return mask !== undefined;
       },
       unsubscribe: () => {
@@ -140,13 +140,13 @@ export class InstanceSubjects {
     if (this.#isDuplicate(message)) return;
     const issued = this.#issued.get(token);
     if (issued === undefined || this.clock.now() - issued.at >= 2 * RENEW_MS) {
-      if (groupSubjectOf(message.subject) !== undefined) this.#answer(message, { [INSTANCE_HEADER]: GONE });
+      if (groupSubjectOf(message.subject) !== undefined) this.#respond(message, { [INSTANCE_HEADER]: GONE });
       return;
     }
     const { payload, headers, reply, isLasting } = message;
     const request = { subject: issued.groupSubject, payload, headers, reply, isLasting, noResponders: false };
     const mask = readProbeMask(message);
-    if (mask !== undefined) return this.#answerProbe(request, mask, token);
+    if (mask !== undefined) return this.#respondToProbe(request, mask, token);
     if (reply !== undefined) this.#remember(reply);
     issued.served.receive(request);
   }
@@ -177,14 +177,14 @@ export class InstanceSubjects {
     return token;
   }
 
-  #answerProbe(probe: LinkMessage, mask: string, token: string): void {
+  #respondToProbe(probe: LinkMessage, mask: string, token: string): void {
     const { connection, served: registration } = this.#issued.get(token)!;
     const state = connection === this.#connection ? registration.options.state() : "unready";
     const instance = `${state} ${toggleMask(`${this.link.inbox}.${token}`, mask)} ${connection}`;
-    this.#answer(probe, { ...acceptHeaders(ECHO_ID, probe.reply ?? ""), [INSTANCE_HEADER]: instance });
+    this.#respond(probe, { ...acceptHeaders(ECHO_ID, probe.reply ?? ""), [INSTANCE_HEADER]: instance });
   }
 
-  #answer({ reply, subject }: LinkMessage, headers: Headers): void {
+  #respond({ reply, subject }: LinkMessage, headers: Headers): void {
     if (reply !== undefined && this.acceptsReply(reply, subject))
       this.link.send(reply, EMPTY_BYTES, undefined, headers);
   }

@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import { PacedAnswers, PATIENCE_MS, WINDOW_BYTES } from "./paced-answers";
+import { PacedResponses, PATIENCE_MS, WINDOW_BYTES } from "./paced-answers";
 
 class Bench {
   readonly time = new VirtualTime();
@@ -8,7 +8,7 @@ class Bench {
   readonly sent: string[] = [];
   readonly unread = new Map<string, number>();
   #flushes: (() => void)[] = [];
-  readonly paced = new PacedAnswers(
+  readonly paced = new PacedResponses(
     {
       flush: () => new Promise((resolve) => this.#flushes.push(resolve)),
       unreadBytes: (subject) => this.unread.get(subject) ?? 0,

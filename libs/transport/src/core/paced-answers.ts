@@ -31,11 +31,11 @@ interface PacedResponse {
 /** The responses that are queued for one receiver. It has limited memory for incomplete messages, so it gets them one after another. */
 interface Receiver {
   readonly inbox: string;
-  readonly answers: Deque<PacedResponse>;
+  readonly responses: Deque<PacedResponse>;
   looking: Timer | undefined;
 }
 
-export class PacedAnswers {
+export class PacedResponses {
   readonly #receivers = new Map<string, Receiver>();
 
   constructor(
@@ -46,8 +46,8 @@ export class PacedAnswers {
   /** @param sent Called once, when `steps` has ended. */
   add(subject: string, steps: Sending, sent: () => void): void {
     const inbox = inboxOf(subject);
-    const receiver = this.#receivers.get(inbox) ?? { inbox, answers: new Deque(), looking: undefined };
-    receiver.answers.push({ subject, sending: steps, sent, patientUntil: this.clock.now() + PATIENCE_MS });
+    const receiver = this.#receivers.get(inbox) ?? { inbox, responses: new Deque(), looking: undefined };
+    receiver.responses.push({ subject, sending: steps, sent, patientUntil: this.clock.now() + PATIENCE_MS });
     if (this.#receivers.has(inbox)) return;
     this.#receivers.set(inbox, receiver);
     this.#sendWindow(receiver);
@@ -55,10 +55,10 @@ export class PacedAnswers {
 
   /** Sends all that is left at once. */
   finish(): void {
-    for (const { answers } of this.#receivers.values())
-      for (let answer = answers.shift(); answer !== undefined; answer = answers.shift()) {
-        while (answer.sending.next().done !== true);
-        answer.sent();
+    for (const { responses } of this.#receivers.values())
+      for (let response = responses.shift(); response !== undefined; response = responses.shift()) {
+        while (response.sending.next().done !== true);
+        response.sent();
       }
     this.abandon();
   }
@@ -70,19 +70,19 @@ export class PacedAnswers {
   }
 
   #sendWindow(receiver: Receiver): void {
-    const { inbox, answers } = receiver;
+    const { inbox, responses } = receiver;
     if (this.#receivers.get(inbox) !== receiver) return;
     const next = (): void => this.#sendWindow(receiver);
     for (let bytes = 0; bytes < WINDOW_BYTES;) {
-      const answer = answers.peek();
-      if (answer === undefined) {
+      const response = responses.peek();
+      if (response === undefined) {
         if (bytes > 0) break; // the next response must wait for this window too
         return void this.#receivers.delete(inbox);
       }
-      if (bytes === 0 && this.#waitsForReceiver(answer))
+      if (bytes === 0 && this.#waitsForReceiver(response))
         return void (receiver.looking = this.clock.setTimer(POLL_INTERVAL_MS, next));
-      const step = answer.sending.next();
-      if (step.done === true) answers.shift()!.sent();
+      const step = response.sending.next();
+      if (step.done === true) responses.shift()!.sent();
       else bytes += step.value;
     }
     // Without a connection the next message fails, which ends its response.

@@ -76,7 +76,7 @@ export class RequestMux {
     // Copied, because the other parts are sent later and the caller may reuse its buffer.
     const parts = isUnfragmented ? NO_PARTS : fragmenter.split(copyOf(payload), true);
     const token = this.#nextToken;
-    this.#expectAnswer(token, subject, options, callback, isUnfragmented ? parts : parts.slice(1));
+    this.#expectResponse(token, subject, options, callback, isUnfragmented ? parts : parts.slice(1));
     const first = parts[0];
     const sent = link.send(
       subject,
@@ -101,7 +101,7 @@ export class RequestMux {
     if (this.#pending.size >= this.options.requestsMax) return false;
     const token = this.#nextToken;
     if (link.sendParcel?.(subject, parcel, `${link.inbox}.${token}`, options.headers) !== true) return false;
-    this.#expectAnswer(token, subject, options, callback, NO_PARTS);
+    this.#expectResponse(token, subject, options, callback, NO_PARTS);
     return true;
   }
 
@@ -109,7 +109,7 @@ export class RequestMux {
     return `r.${this.#requestCount.toString(36)}`;
   }
 
-  #expectAnswer(
+  #expectResponse(
     token: string,
     subject: string,
     { timeoutMs }: RequestOptions,
@@ -149,7 +149,7 @@ export class RequestMux {
   }
 
   /** Fails the pending requests to these subjects, because their path has broken. Some of them may have taken another path, and still be executed. */
-  answerersLost(subjects: ReadonlySet<string>): void {
+  failRequestsTo(subjects: ReadonlySet<string>): void {
     for (const request of [...this.#pending.values()])
       if (subjects.has(request.subject)) this.#finish(request, { kind: "no-answer", why: "disconnected" });
   }

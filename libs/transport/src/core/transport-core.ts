@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, type ByteSource, type Clock, type Parcel, type Scheduler } from "@quorate/base";
 import type { BrokerLink, LinkMessage, LinkReceiver, LinkServiceHandle } from "../broker-link";
 import { headerBytesOf, NO_ROOM, serviceErrorHeaders } from "../headers";
-import { inboxOf, isAnswerSubject, isSendable } from "../subject";
+import { inboxOf, isRequestReplySubject, isSendable } from "../subject";
 import type {
   AnswerStream,
   InboundMessage,
@@ -18,9 +18,9 @@ import type {
   TransportStatus,
 } from "../transport";
 import { encodeFragment, FRAGMENT_HEADER, Fragmenter, type FragmentPart } from "./fragment";
-import { announceHeld, AnswerPartServer, partsOf, type HeldParts } from "./answer-part-server";
+import { announceHeld, ResponsePartServer, partsOf, type HeldParts } from "./answer-part-server";
 import { InstanceSubjects } from "./instance-subjects";
-import { PacedAnswers, type Sending } from "./paced-answers";
+import { PacedResponses, type Sending } from "./paced-answers";
 import { Reassembler, type RequestRoom } from "./reassembler";
 import { RequestMux } from "./request-mux";
 import { StreamedParts } from "./streamed-parts";
@@ -74,7 +74,7 @@ export class TransportCore implements Transport {
   readonly #reassembler: Reassembler;
   readonly #requestMemoryBudget: RequestRoom | undefined;
   readonly #mux: RequestMux;
-  readonly #pacedResponses: PacedAnswers;
+  readonly #pacedResponses: PacedResponses;
   /** The scopes of the streams that have ended last. */
   readonly #endedStreams: string[] = [];
   readonly #receivers = new Map<string, Pick<SubscriptionIntake, "receive" | "close">>();
@@ -112,11 +112,11 @@ export class TransportCore implements Transport {
       { requestsMax: options.requestsMax ?? 65_536, messageBytesMax: this.#messageBytesMax },
       { ...dependencies, fragmenter: this.#fragmenter, reassembler: this.#reassembler },
     );
-    this.#pacedResponses = new PacedAnswers(link, dependencies.clock);
+    this.#pacedResponses = new PacedResponses(link, dependencies.clock);
     this.#acceptsReply = (reply, subject) =>
       isSendable(reply) && options.acceptsReply?.(reply, subject) !== false;
     this.#instanceSubjects = new InstanceSubjects(link, dependencies.clock, this.#acceptsReply);
-    link.attach(this.#statusChanged, (subjects) => this.#mux.answerersLost(subjects));
+    link.attach(this.#statusChanged, (subjects) => this.#mux.failRequestsTo(subjects));
     this.#inbox = this.#subscribeInbox();
   }
 
@@ -210,8 +210,8 @@ export class TransportCore implements Transport {
     { scope, parts, bytes }: { readonly scope: string; readonly parts: HeldParts; readonly bytes: number },
     options: PublishOptions | undefined,
   ): boolean {
-    if (!isAnswerSubject(subject)) return false;
-    const server = new AnswerPartServer({ parts, inbox: inboxOf(subject) }, this.#link, this.#clock, () =>
+    if (!isRequestReplySubject(subject)) return false;
+    const server = new ResponsePartServer({ parts, inbox: inboxOf(subject) }, this.#link, this.#clock, () =>
       this.#removeReceiver(scope),
     );
     this.#receivers.set(scope, server);

@@ -8,7 +8,7 @@ const LOST_PROBES_MAX = 3;
  */
 export class BrokerProbes {
   #lostProbes = 0;
-  #isAnswered = true;
+  #hasResponse = true;
   #wasPeerActive = false;
 
   constructor(private probedAt: number) {}
@@ -20,9 +20,9 @@ export class BrokerProbes {
   /** Returns true once a second. The caller must then send a probe. */
   isDue(now: number): boolean {
     if (now - this.probedAt < PROBE_INTERVAL_MS) return false;
-    if (!this.#isAnswered && this.#wasPeerActive) this.#lostProbes += 1;
+    if (!this.#hasResponse && this.#wasPeerActive) this.#lostProbes += 1;
     this.probedAt = now;
-    this.#isAnswered = false;
+    this.#hasResponse = false;
     this.#wasPeerActive = false;
     return true;
   }
@@ -32,8 +32,8 @@ export class BrokerProbes {
   }
 
   /** Records the response to a probe. The response to an earlier probe counts too, because slow brokers still connect the two sides. */
-  answered(): void {
-    this.#isAnswered = true;
+  recordResponse(): void {
+    this.#hasResponse = true;
     this.#lostProbes = 0;
   }
 }

@@ -334,8 +334,8 @@ describe("DirectLink", () => {
   it("survives connections that break all the time", () => {
     const place = new Place();
     place.network.faults.setEverywhere({ breakChance: 0.3 });
-    const answers = Array.from({ length: 200 }, (_, at) => place.ask(`${at}`));
-    const lost = answers.filter((answer, at) => answer !== `${at}`);
+    const responses = Array.from({ length: 200 }, (_, at) => place.ask(`${at}`));
+    const lost = responses.filter((response, at) => response !== `${at}`);
     expect(new Set(lost)).toEqual(new Set(["no-answer"]));
     expect(lost.length).toBeLessThan(150);
     expect(new Set(place.heard).size).toBe(place.heard.length);

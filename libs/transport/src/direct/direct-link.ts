@@ -291,7 +291,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
         },
         shown: (secret) => {
           // Two clients may have two connections, and the other side answers on its newest.
-          for (const challenger of this.#allSessions) if (challenger.ownerSecret === secret) challenger.brokerProbes.answered();
+          for (const challenger of this.#allSessions) if (challenger.ownerSecret === secret) challenger.brokerProbes.recordResponse();
         },
         ended: () => {
           this.#forget(session);

@@ -57,17 +57,17 @@ function build(names = ["a", "b"]) {
       });
       return call;
     };
-    const answerer = () => {
+    const responder = () => {
       const call = send("hello", true);
       time.advance(10);
       return call.result;
     };
-    return { choice, send, answerer, sent };
+    return { choice, send, responder, sent };
   };
   const client = connect();
   /** Makes a first call, and returns its server first. */
   const settle = () => {
-    const name = client.answerer();
+    const name = client.responder();
     for (const { received } of servers) received.length = 0;
     return servers.toSorted((one, other) => Number(other.name === name) - Number(one.name === name));
   };
@@ -77,8 +77,8 @@ function build(names = ["a", "b"]) {
 
 describe("InstanceChoice", () => {
   it("stays with an instance, at the cost of about one probe a second", () => {
-    const { answerer, sent } = build();
-    expect(new Set(Array.from({ length: 400 }, answerer)).size).toBe(1);
+    const { responder, sent } = build();
+    expect(new Set(Array.from({ length: 400 }, responder)).size).toBe(1);
     expect(sent.probes).toBeLessThanOrEqual(6);
   });
 
@@ -86,7 +86,7 @@ describe("InstanceChoice", () => {
     const { time, serve, connect } = build();
     const clients = Array.from({ length: 60 }, (_, at) => connect(`client ${at}`));
     const shares = () =>
-      Object.values(Object.groupBy(clients, ({ answerer }) => answerer())).map((group) => group!.length);
+      Object.values(Object.groupBy(clients, ({ responder }) => responder())).map((group) => group!.length);
     expect(shares().map((share) => share >= 20)).toEqual([true, true]);
     serve("c");
     time.advance(5000);
@@ -95,10 +95,10 @@ describe("InstanceChoice", () => {
   });
 
   it("spreads the requests of one client over instances that ask for it", () => {
-    const { answerer, settle, time } = build();
+    const { responder, settle, time } = build();
     for (const server of settle()) server.state = "spread";
     time.advance(1000);
-    expect(new Set(Array.from({ length: 50 }, answerer))).toEqual(new Set(["a", "b"]));
+    expect(new Set(Array.from({ length: 50 }, responder))).toEqual(new Set(["a", "b"]));
   });
 
   describe.each(["is silent", "is unready"])("with an instance that %s", (fault) => {
@@ -125,10 +125,10 @@ describe("InstanceChoice", () => {
     });
 
     it("ends its write with an unknown outcome, and never sends it again", () => {
-      const { time, send, other, answerer } = fail();
+      const { time, send, other, responder } = fail();
       const write = send("write", true);
       time.advance(2500);
-      expect([write.result, answerer()]).toEqual(["abandoned", other.name]);
+      expect([write.result, responder()]).toEqual(["abandoned", other.name]);
       time.advance(60_000);
       expect(other.received).toEqual(["hello"]);
     });
@@ -146,7 +146,7 @@ describe("InstanceChoice", () => {
     const names = ["a", "b", "c"];
     const { time, network, serve, connect } = build(names);
     const clients = Array.from({ length: 300 }, (_, at) => connect(`client ${at}`));
-    for (const { answerer } of clients) answerer();
+    for (const { responder } of clients) responder();
     for (const name of names) clients.forEach((_, at) => network.faults.cut(name, `client ${at}`));
     const reads = clients.map(({ send }) => send("read", false));
     time.advance(1500);
@@ -167,10 +167,10 @@ describe("InstanceChoice", () => {
   });
 
   it("leaves an unready instance that answers at once", () => {
-    const { answerer, settle } = build();
+    const { responder, settle } = build();
     const [own, other] = settle();
     own!.state = "unready";
-    expect(Array.from({ length: 150 }, answerer).at(-1)).toBe(other!.name);
+    expect(Array.from({ length: 150 }, responder).at(-1)).toBe(other!.name);
   });
 
   it("sends nothing twice to instances that are slow, and its probes don't depend on the load", () => {
@@ -214,10 +214,10 @@ describe("InstanceChoice", () => {
   });
 
   it("carries a write out once, although the broker delivers it twice", () => {
-    const { network, answerer, settle } = build(["a"]);
+    const { network, responder, settle } = build(["a"]);
     const [own] = settle();
     network.faults.setEverywhere({ duplicateChance: 1 });
-    expect([answerer(), own!.received]).toEqual(["a", ["hello"]]);
+    expect([responder(), own!.received]).toEqual(["a", ["hello"]]);
   });
 
   it("doesn't send a write again if its instance stops between two deliveries of it", () => {
@@ -233,7 +233,7 @@ describe("InstanceChoice", () => {
   });
 
   it("tells at once that no instance runs", () => {
-    expect(build([]).answerer()).toBe("no-responders");
+    expect(build([]).responder()).toBe("no-responders");
   });
 
   it("sends no write after a pause of the process, if the connection turns out to be closed", () => {
@@ -268,9 +268,9 @@ describe("InstanceChoice", () => {
   );
 
   it("uses the queue group for services that name no subject of their own", () => {
-    const { serve, answerer } = build([]);
+    const { serve, responder } = build([]);
     for (const name of ["a", "b"]) serve(name, true);
-    expect(new Set(Array.from({ length: 50 }, answerer))).toEqual(new Set(["a", "b"]));
+    expect(new Set(Array.from({ length: 50 }, responder))).toEqual(new Set(["a", "b"]));
   });
 
   it("uses the queue group if the broker drops messages to inboxes without a word", () => {
@@ -296,12 +296,12 @@ describe("an instance subject", () => {
       return told;
     };
     const { headers, read } = newProbe();
-    const answer = ask(SUBJECT, headers);
+    const response = ask(SUBJECT, headers);
     return {
       time,
       ask,
-      overheard: answer.split(" ")[1]!,
-      subject: read({ "Quorate-Instance": answer })!.subject,
+      overheard: response.split(" ")[1]!,
+      subject: read({ "Quorate-Instance": response })!.subject,
     };
   }
 

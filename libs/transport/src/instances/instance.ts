@@ -37,7 +37,7 @@ export class Instance<Request> {
   #failover = NO_FAILOVER;
   #lastResponseAt = -Infinity;
   /** When the newest request that got a response was sent. */
-  #lastAnsweredSentAt = -Infinity;
+  #lastRespondedSentAt = -Infinity;
 
   constructor(
     readonly id: string,
@@ -57,7 +57,7 @@ export class Instance<Request> {
 
   recordResponse(sentAt: Instant, now: Instant): void {
     this.#lastResponseAt = now;
-    this.#lastAnsweredSentAt = Math.max(this.#lastAnsweredSentAt, sentAt);
+    this.#lastRespondedSentAt = Math.max(this.#lastRespondedSentAt, sentAt);
     this.#liveness = RESPONDED;
   }
 
@@ -85,7 +85,7 @@ export class Instance<Request> {
   }
 
   hasRespondedRecently(now: Instant): boolean {
-    return now - this.#lastResponseAt < RECENT_RESPONSE_MS && now - this.#lastAnsweredSentAt < RECENT_REQUEST_MS;
+    return now - this.#lastResponseAt < RECENT_RESPONSE_MS && now - this.#lastRespondedSentAt < RECENT_REQUEST_MS;
   }
 
   isUnresponsive(now: Instant): boolean {

@@ -27,7 +27,7 @@ export async function greetPlain(socket: Socket, { id, key }: ChannelSecret): Pr
  * @param keyOf Returns the key of an id, or `undefined` if it is unknown.
  * @returns The id, or `undefined` if the other side doesn't know its key.
  */
-export async function answerPlain(
+export async function acceptPlainHandshake(
   socket: Socket,
   keyOf: (id: string) => Uint8Array | undefined,
 ): Promise<string | undefined> {

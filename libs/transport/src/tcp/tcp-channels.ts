@@ -1,7 +1,7 @@
 import { connect as connectTcp, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { connect as connectTls, createServer as createTlsServer, type TLSSocket } from "node:tls";
 import type { ChannelSecret, PeerChannel, PeerChannels } from "../direct/peer-channels";
-import { answerPlain, greetPlain } from "./plain-handshake";
+import { acceptPlainHandshake, greetPlain } from "./plain-handshake";
 import { TcpChannel } from "./tcp-channel";
 
 export interface TcpChannelsOptions {
@@ -139,7 +139,7 @@ export class TcpChannels implements PeerChannels {
   #plainServer(): Server {
     return createServer((socket) => {
       socket.setTimeout(HANDSHAKE_MS, () => socket.destroy()).on("error", () => undefined);
-      void answerPlain(socket, (id) => this.#expected.get(id)?.key).then((id) => {
+      void acceptPlainHandshake(socket, (id) => this.#expected.get(id)?.key).then((id) => {
         socket.setTimeout(0);
         this.#accept(socket, id);
       });

@@ -1,5 +1,5 @@
 // Replaces `@quorate/kubernetes` in the web UI's main bundle. Its exports are set once the lazily loaded decoder script has run, so only the children of `WithDecoder` may use them.
-import { NoAnswerError, readText } from "../gateway/requests";
+import { NoResponseError, readText } from "../gateway/requests";
 import { Observed } from "../observed";
 import type * as Decoder from "./main";
 
@@ -36,7 +36,7 @@ export async function loadDecoder(signal: AbortSignal): Promise<void> {
   document.head.append(script);
   script.remove();
   if (typeof quorateDecoder === "undefined")
-    throw new NoAnswerError("now runs another version, so reload this page");
+    throw new NoResponseError("now runs another version, so reload this page");
   ({
     compareValues,
     decodeValue,

@@ -49,7 +49,7 @@ export class RefusedError extends Error {
 }
 
 /** No response of the gateway has arrived, so it may or may not have got the request. */
-export class NoAnswerError extends Error {
+export class NoResponseError extends Error {
   constructor(detail = "doesn't answer") {
     super(`${location.host} ${detail}`);
   }
@@ -156,7 +156,7 @@ export async function* stream<Result>(
 export async function readText(path: string, signal: AbortSignal): Promise<string> {
   const combinedSignal = AbortSignal.any([AbortSignal.timeout(REQUEST_TIMEOUT_MS), signal]);
   const response = await mapNetworkError(fetch(path, { signal: combinedSignal }));
-  if (!response.ok) throw new NoAnswerError(`answers with HTTP status ${response.status}`);
+  if (!response.ok) throw new NoResponseError(`answers with HTTP status ${response.status}`);
   return mapNetworkError(response.text());
 }
 
@@ -176,7 +176,7 @@ async function post(path: string, request: object, options: CallOptions): Promis
   );
   if (response.ok) return response;
   const isJson = response.headers.get("Content-Type")?.includes("json") === true;
-  if (!isJson) throw new NoAnswerError(`answers with HTTP status ${response.status}`);
+  if (!isJson) throw new NoResponseError(`answers with HTTP status ${response.status}`);
   const refusal = parseRefusal(
     await mapNetworkError(response.text()),
     response.headers.get("Quorate-Outcome") === "unknown",
@@ -190,7 +190,7 @@ async function post(path: string, request: object, options: CallOptions): Promis
 
 /** Converts network errors to a `NoResponseError`. Each browser has its own message for a broken connection, and none of them names the host. */
 function mapNetworkError<T>(step: Promise<T>): Promise<T> {
-  return step.catch(() => Promise.reject(new NoAnswerError()));
+  return step.catch(() => Promise.reject(new NoResponseError()));
 }
 
 interface Status {
@@ -203,6 +203,6 @@ function parseRefusal(json: string, isOutcomeUnknown = false): RefusedError {
   const body = JSON.parse(json) as Status & { readonly error?: string | Status };
   const { message, code } = typeof body.error === "object" ? body.error : body;
   if (message === undefined || code === undefined)
-    throw new NoAnswerError("answers with an error of a proxy");
+    throw new NoResponseError("answers with an error of a proxy");
   return new RefusedError(message, code, isOutcomeUnknown);
 }

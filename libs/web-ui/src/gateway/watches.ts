@@ -10,7 +10,7 @@ import {
   type KeyValueJson,
   type Version,
 } from "./keys";
-import { NoAnswerError, RefusedError, stream } from "./requests";
+import { NoResponseError, RefusedError, stream } from "./requests";
 import type { Source } from "./source";
 
 export const VERSIONS_MAX = 50;
@@ -203,7 +203,7 @@ async function* watch(
   }
   if (lastResponse.compact_revision === undefined)
     throw lastResponse.cancel_reason === undefined
-      ? new NoAnswerError("has ended the watch")
+      ? new NoResponseError("has ended the watch")
       : RefusedError.ofReason(lastResponse.cancel_reason);
   const from = Number(lastResponse.compact_revision);
   yield* watch({ ...request, from }, { compactRevision: from }, signal);

@@ -1,6 +1,6 @@
 // The components by which every view shows loading, failures, stale data, and the outcome of a write.
 import type { ComponentChildren, VNode } from "preact";
-import { NoAnswerError, RefusedError } from "../gateway/requests";
+import { NoResponseError, RefusedError } from "../gateway/requests";
 import { isFinal, reloadAll, type Live } from "../loading";
 import type { Write } from "../writing";
 import { Age } from "./times";
@@ -55,7 +55,7 @@ export function WriteFailure({
 }): VNode | null {
   if (error === undefined) return null;
   const isUnknown =
-    error instanceof NoAnswerError || (error instanceof RefusedError && error.isOutcomeUnknown);
+    error instanceof NoResponseError || (error instanceof RefusedError && error.isOutcomeUnknown);
   return (
     <p role="alert" class="failure">
       {isUnknown

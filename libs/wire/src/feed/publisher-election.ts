@@ -13,7 +13,7 @@ export interface PublisherElectionRequest {
   readonly holds: boolean;
 }
 
-export interface PublisherElectionAnswer {
+export interface PublisherElectionResponse {
   /** The fan-out that must publish. `undefined` if the responding node isn't the leader, and so doesn't know. */
   readonly holder: SourceId | undefined;
   /** The newest published revision that any publisher has reported; 0 if there is none. */
@@ -42,12 +42,12 @@ export function decodePublisherElectionRequest(bytes: Uint8Array): PublisherElec
   };
 }
 
-export function encodePublisherElectionAnswer({ holder, published }: PublisherElectionAnswer): Uint8Array {
+export function encodePublisherElectionResponse({ holder, published }: PublisherElectionResponse): Uint8Array {
   return wire.PublisherElectionAnswer.encode({ holder: wireId(holder ?? 0n), published }).finish();
 }
 
 /** @throws {DecodeError} */
-export function decodePublisherElectionAnswer(bytes: Uint8Array): PublisherElectionAnswer {
+export function decodePublisherElectionResponse(bytes: Uint8Array): PublisherElectionResponse {
   const { holder, published } = decodeMessage("PublisherElectionAnswer", wire.PublisherElectionAnswer, bytes);
   const id = unsignedId(holder) as SourceId;
   return { holder: id === 0n ? undefined : id, published: counterOf(published, "published") as Revision };

@@ -4,9 +4,9 @@ import { counterOf, decodeMessage, quorate, unsignedId, wireId } from "@quorate/
 const { ReadResponse } = quorate.internal.v1;
 
 /** Asks a member for one part of a large response that it keeps. */
-export interface AnswerPartRequest {
+export interface ResponsePartRequest {
   /** The id of the response: `Result.large`. */
-  readonly answer: bigint;
+  readonly response: bigint;
   /** The number of the part, from 0. */
   readonly index: number;
   /** The parts before this one have arrived, so the member can drop them. {@link ALL_PARTS}: drop the whole response. */
@@ -15,7 +15,7 @@ export interface AnswerPartRequest {
   readonly isSizeOnly?: boolean;
 }
 
-export interface AnswerPart {
+export interface ResponsePart {
   /** The size of all parts together, or 0 if the member doesn't have this response any more. */
   readonly totalBytes: number;
   /** All parts have the same size, except the last one. */
@@ -24,29 +24,29 @@ export interface AnswerPart {
 
 export const ALL_PARTS = 0xffff_ffff;
 
-export function wireAnswerPartRequest({
-  answer,
+export function responsePartRequestToWire({
+  response,
   index,
   neededFrom,
   isSizeOnly,
-}: AnswerPartRequest): quorate.internal.v1.AnswerPartRequest.$Properties {
-  return { answer: wireId(answer), index, neededFrom, sizeOnly: isSizeOnly === true ? true : null };
+}: ResponsePartRequest): quorate.internal.v1.AnswerPartRequest.$Properties {
+  return { answer: wireId(response), index, neededFrom, sizeOnly: isSizeOnly === true ? true : null };
 }
 
-export function answerPartRequestOf(
+export function responsePartRequestFromWire(
   message: quorate.internal.v1.AnswerPartRequest.$Properties,
-): AnswerPartRequest {
-  const { answer, index, neededFrom } = message;
-  const request = { answer: unsignedId(answer ?? 0), index: index ?? 0, neededFrom: neededFrom ?? 0 };
+): ResponsePartRequest {
+  const { answer: response, index, neededFrom } = message;
+  const request = { response: unsignedId(response ?? 0), index: index ?? 0, neededFrom: neededFrom ?? 0 };
   return message.sizeOnly ? { ...request, isSizeOnly: true } : request;
 }
 
-export function encodeAnswerPart({ totalBytes, content }: AnswerPart): Uint8Array {
+export function encodeResponsePart({ totalBytes, content }: ResponsePart): Uint8Array {
   return ReadResponse.encode({ part: { totalBytes, content } }).finish();
 }
 
 /** `content` is a view into `bytes`. Returns `undefined` for any other read response. @throws {DecodeError} */
-export function decodeAnswerPart(bytes: Uint8Array): AnswerPart | undefined {
+export function decodeResponsePart(bytes: Uint8Array): ResponsePart | undefined {
   const { part } = decodeMessage("ReadResponse", ReadResponse, bytes);
   if (!part) return undefined;
   return { totalBytes: counterOf(part.totalBytes, "total_bytes"), content: part.content ?? EMPTY_BYTES };

@@ -1,7 +1,7 @@
 import type { Revision } from "@quorate/mvcc";
 import { DecodeError, decodeMessage, etcdserverpb, quorate, saturatingNumber } from "@quorate/protocol";
 import { decodeHashKvRequest } from "../etcd-api/etcd-requests";
-import { decodeNodeAnswer } from "./node-requests";
+import { decodeNodeResponse } from "./node-requests";
 
 const wire = quorate.internal.v1;
 
@@ -96,11 +96,11 @@ function queryFromWire(message: quorate.internal.v1.MaintenanceRequest.$Properti
 }
 
 /** Decodes a member's response to "hash-kv" or "hash-state". `undefined`: it has no hash. @throws {DecodeError} */
-export function decodeHashAnswer(
+export function decodeHashResponse(
   bytes: Uint8Array,
 ): { hash: number; revision: number; compactRevision: number } | undefined {
-  const answer = decodeNodeAnswer(bytes);
-  const result = answer.kind === "results" ? answer.results[0] : undefined;
+  const response = decodeNodeResponse(bytes);
+  const result = response.kind === "results" ? response.results[0] : undefined;
   if (result?.ok !== true) return undefined;
   const { hash, hashRevision, compactRevision } = decodeMessage(
     "HashKVResponse",

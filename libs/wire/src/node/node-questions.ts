@@ -111,7 +111,7 @@ export function decodeNodeQuestion(bytes: Uint8Array): NodeQuestion {
 }
 
 /** The fields that the response to a query adds to the status. */
-export interface QuestionAnswer {
+export interface NodeQueryResult {
   readonly notes?: readonly AgedNote[];
   readonly metrics?: string;
   readonly timeline?: string | undefined;
@@ -119,9 +119,9 @@ export interface QuestionAnswer {
   readonly expired?: ExpiredLeaseList | undefined;
 }
 
-export function encodeQuestionAnswer(
+export function encodeNodeQueryResponse(
   status: NodeStatus,
-  { notes = [], metrics, timeline, backups, expired }: QuestionAnswer,
+  { notes = [], metrics, timeline, backups, expired }: NodeQueryResult,
 ): Uint8Array {
   return wire.NodeStatus.encode({
     ...wireStatus(status),

@@ -6,14 +6,14 @@ import { failureOf, type Failure } from "./failures";
 import { decodeLeaderNotice, encodeLeaderNotice } from "./leader-notice";
 import {
   decodeLeaseRequest,
-  decodeNodeAnswer,
+  decodeNodeResponse,
   decodeProposeRequest,
   decodeReadRequest,
   encodeLeaseRequest,
-  encodeNodeAnswer,
+  encodeNodeResponse,
   encodeProposeRequest,
   encodeReadRequest,
-  type NodeAnswer,
+  type NodeResponse,
   type RefusalReason,
 } from "./node-requests";
 import { decodeNodeStatus, encodeNodeStatus, type NodeStatus } from "./node-status";
@@ -83,14 +83,14 @@ describe("reads", () => {
 });
 
 describe("the responses of a node", () => {
-  const [encode, decode] = [encodeNodeAnswer, decodeNodeAnswer];
+  const [encode, decode] = [encodeNodeResponse, decodeNodeResponse];
 
   it("have the same bytes for proposals, reads and leases", () => {
     const { ProposeResponse, LeaseResponse } = quorate.internal.v1;
     const results = { results: [{ ok: Uint8Array.of(9) }] };
-    const answer = encode({ kind: "results", results: [{ ok: true, bytes: Uint8Array.of(9) }] });
-    expect(ProposeResponse.encode({ applied: results }).finish()).toEqual(answer);
-    expect(LeaseResponse.encode({ results }).finish()).toEqual(answer);
+    const response = encode({ kind: "results", results: [{ ok: true, bytes: Uint8Array.of(9) }] });
+    expect(ProposeResponse.encode({ applied: results }).finish()).toEqual(response);
+    expect(LeaseResponse.encode({ results }).finish()).toEqual(response);
     const refusal = encode({ kind: "refused", refusal: { reason: "overloaded", term, leader } });
     for (const type of [ProposeResponse, LeaseResponse])
       expect(Number(type.decode(refusal).refused?.term)).toBe(term);
@@ -98,7 +98,7 @@ describe("the responses of a node", () => {
 
   it("contain one result per request: a response (perhaps empty) or a failure", () => {
     const failure: Failure = { code: "internal", detail: "disk on fire" };
-    const answer: NodeAnswer = {
+    const response: NodeResponse = {
       kind: "results",
       results: [
         { ok: true, bytes: Uint8Array.of(9) },
@@ -107,7 +107,7 @@ describe("the responses of a node", () => {
         { ok: false, failure: failureOf({ code: "key-not-found" }) },
       ],
     };
-    const decoded = decode(encode(answer));
+    const decoded = decode(encode(response));
     expect(decoded).toMatchObject({
       results: [{ ok: true }, { ok: true }, { failure }, { failure: { code: "key-not-found", detail: "" } }],
     });
@@ -130,8 +130,8 @@ describe("the responses of a node", () => {
     "superseded",
   ])("may be a refusal: %s", (reason) => {
     for (const known of [leader, undefined]) {
-      const answer: NodeAnswer = { kind: "refused", refusal: { reason, term, leader: known } };
-      expect(decode(encode(answer))).toEqual(answer);
+      const response: NodeResponse = { kind: "refused", refusal: { reason, term, leader: known } };
+      expect(decode(encode(response))).toEqual(response);
     }
   });
 
@@ -149,11 +149,11 @@ describe("failures", () => {
   ];
 
   it.each(errors)("keep the code $code", (error) => {
-    const bytes = encodeNodeAnswer({
+    const bytes = encodeNodeResponse({
       kind: "results",
       results: [{ ok: false, failure: failureOf(error) }],
     });
-    expect(decodeNodeAnswer(bytes)).toMatchObject({ results: [{ failure: { code: error.code } }] });
+    expect(decodeNodeResponse(bytes)).toMatchObject({ results: [{ failure: { code: error.code } }] });
   });
 
   it("with an unknown code become internal ones", () => {
@@ -161,7 +161,7 @@ describe("failures", () => {
     const bytes = quorate.internal.v1.ReadResponse.encode({
       results: { results: [{ failure: { code: nameless, detail: "new" } }] },
     }).finish();
-    expect(decodeNodeAnswer(bytes)).toMatchObject({
+    expect(decodeNodeResponse(bytes)).toMatchObject({
       results: [{ failure: { code: "internal", detail: "unknown failure code 99: new" } }],
     });
   });

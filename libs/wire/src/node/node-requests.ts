@@ -14,7 +14,7 @@ import {
 } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import type { CommandCost } from "@quorate/state-machine";
-import { answerPartRequestOf, wireAnswerPartRequest, type AnswerPartRequest } from "./answer-parts";
+import { responsePartRequestFromWire, responsePartRequestToWire, type ResponsePartRequest } from "./answer-parts";
 import { callerOf, wireCaller } from "../etcd-api/auth";
 import { encodeCommandBatch, type RawCommand, type RawRead } from "../log/commands";
 import { decodeLeaseKeepAliveRequest, decodeLeaseTimeToLiveRequest } from "../etcd-api/etcd-requests";
@@ -34,7 +34,7 @@ export interface ProposeRequest {
   /** A random 64-bit id, new at each start of the gateway. Together with `sequence` it identifies the proposal. */
   readonly gateway: bigint;
   readonly sequence: number;
-  readonly answerAs?: AnswerAs;
+  readonly answerAs?: RespondAs;
   /** True if the gateway has no memory for large responses now, and wants to fetch them later. */
   readonly leavesUnread?: boolean | undefined;
   /** The trace contexts, if some commands are sampled for tracing. */
@@ -44,7 +44,7 @@ export interface ProposeRequest {
 }
 
 /** The member to name in response headers, no matter which member responds. So clients of a gateway always see the same member, as with an etcd endpoint. `undefined` means the member that responds. */
-export type AnswerAs = MemberId | undefined;
+export type RespondAs = MemberId | undefined;
 
 export interface ReadRequest {
   readonly reads: readonly RawRead[];
@@ -52,7 +52,7 @@ export interface ReadRequest {
   readonly serializable: boolean;
   /** A member whose state has a lower revision confirms the read with a quorum anyway. Default: 0. */
   readonly minRevision?: number;
-  readonly answerAs?: AnswerAs;
+  readonly answerAs?: RespondAs;
   /** True if the gateway prefers one large response, which it fetches in parts, to several slices. */
   readonly takesLarge?: boolean;
   /** How long the reads may take. "long": they are interleaved with other work, and a read that needs several steps is postponed. "steps": the request is such a postponed read. Default: they are short. */
@@ -60,13 +60,13 @@ export interface ReadRequest {
   /** True if the request has one slice, whose whole range is wanted as a large response. */
   readonly inParts?: boolean;
   /** Asks for a part of an earlier response. The request then contains nothing else. */
-  readonly part?: AnswerPartRequest;
+  readonly part?: ResponsePartRequest;
 }
 
 /** A batch of queries about leases. */
 export interface LeaseRequest<Query = RawLeaseQuery> {
   readonly queries: readonly Query[];
-  readonly answerAs?: AnswerAs;
+  readonly answerAs?: RespondAs;
 }
 
 /** An undecoded lease query of a client. */
@@ -131,7 +131,7 @@ export type RefusalReason =
   | "unspecified";
 
 /** One result for each command or read, in the same order. */
-export type NodeAnswer =
+export type NodeResponse =
   | { readonly kind: "results"; readonly results: readonly Result[] }
   | { readonly kind: "refused"; readonly refusal: Refusal };
 
@@ -240,12 +240,12 @@ export function encodeReadRequest({
     isLong: length === "long",
     needsSteps: length === "steps",
     inParts: inParts === true ? true : null,
-    part: part === undefined ? null : wireAnswerPartRequest(part),
+    part: part === undefined ? null : responsePartRequestToWire(part),
   }).finish();
 }
 
 /** Encodes the request for a part of a large response. It is sent as a read request, because broker permissions are given by subject. */
-export function encodeAnswerPartRequest(part: AnswerPartRequest): Uint8Array {
+export function encodeResponsePartRequest(part: ResponsePartRequest): Uint8Array {
   return encodeReadRequest({ reads: [], serializable: false, part });
 }
 
@@ -267,15 +267,15 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
   else if (message.isLong) length = "long";
   const request: ReadRequest = length === undefined ? baseRequest : { ...baseRequest, length };
   if (message.inParts) return { ...request, inParts: true };
-  return message.part ? { ...request, part: answerPartRequestOf(message.part) } : request;
+  return message.part ? { ...request, part: responsePartRequestFromWire(message.part) } : request;
 }
 
 /** ProposeResponse and LeaseResponse have the same bytes as a ReadResponse, so one codec serves all three. */
-export function encodeNodeAnswer(answer: NodeAnswer): Uint8Array {
+export function encodeNodeResponse(response: NodeResponse): Uint8Array {
   return wire.ReadResponse.encode(
-    answer.kind === "results"
-      ? { results: { results: answer.results.map(resultToWire) } }
-      : { refused: refusalToWire(answer.refusal) },
+    response.kind === "results"
+      ? { results: { results: response.results.map(resultToWire) } }
+      : { refused: refusalToWire(response.refusal) },
   ).finish();
 }
 
@@ -285,7 +285,7 @@ export function encodeResult(result: Result): Uint8Array {
 }
 
 /** The results are views into `bytes`. @throws {DecodeError} */
-export function decodeNodeAnswer(bytes: Uint8Array): NodeAnswer {
+export function decodeNodeResponse(bytes: Uint8Array): NodeResponse {
   const { results, refused } = decodeMessage("ReadResponse", wire.ReadResponse, bytes);
   if (results) return { kind: "results", results: (results.results ?? []).map(resultFromWire) };
   if (refused) return { kind: "refused", refusal: refusalFromWire(refused) };

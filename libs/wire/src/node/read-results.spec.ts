@@ -1,7 +1,7 @@
 import { utf8 } from "@quorate/base";
 import type { KeyValue, LeaseId, RangeResponse, Revision } from "@quorate/mvcc";
 import { ResponseEncoder } from "../etcd-api/etcd-responses";
-import { encodeNodeAnswer, type Result } from "./node-requests";
+import { encodeNodeResponse, type Result } from "./node-requests";
 import { encodeReadResults, RangeResult } from "./read-results";
 
 const TERM = 7;
@@ -43,7 +43,7 @@ describe("encodeReadResults", () => {
         "kvs" in one ? new RangeResult(encoder.compact(one, TERM), one, next) : one,
       );
       const encoded = encodeReadResults(results);
-      expect(Buffer.compare(encoded, encodeNodeAnswer({ kind: "results", results: whole }))).toBe(0);
+      expect(Buffer.compare(encoded, encodeNodeResponse({ kind: "results", results: whole }))).toBe(0);
       expect(encoded.buffer.byteLength).toBe(encoded.length);
     }
   });

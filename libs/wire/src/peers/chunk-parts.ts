@@ -32,8 +32,8 @@ export function encodeChunkPart(
 }
 
 /** @returns `undefined` for a whole chunk. `bytes` is a view into the response. @throws {DecodeError} */
-export function decodeChunkPart(answer: Uint8Array): ChunkPart | undefined {
-  const { part } = decodeMessage("SnapshotChunk", quorate.raft.v1.SnapshotChunk, answer);
+export function decodeChunkPart(response: Uint8Array): ChunkPart | undefined {
+  const { part } = decodeMessage("SnapshotChunk", quorate.raft.v1.SnapshotChunk, response);
   if (part == null) return undefined;
   const chunkBytes = part.chunkBytes ?? 0;
   if (part.bytes == null || chunkBytes > CHUNK_BYTES_MAX)

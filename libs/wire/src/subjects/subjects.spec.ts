@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import { ClusterNameError, EVENT_SUBJECT_CHARACTERS_MAX, parseClusterName } from "@quorate/protocol";
-import { answererOf, isReplySubject, isWatchStream, senderOf, Subjects } from "./subjects";
+import { respondingMember, isReplySubject, isWatchStream, senderOf, Subjects } from "./subjects";
 
 describe("parseClusterName", () => {
   it.each(["a", "Prod_eu-1", "x".repeat(64)])("takes %s", (name) => {
@@ -111,8 +111,8 @@ describe("answererOf", () => {
   const subjects = new Subjects(parseClusterName("prod"));
 
   it("returns the only member that answers on a node's subject", () => {
-    expect(answererOf(subjects.node(0xan, "propose"))).toBe(0xan);
-    expect(answererOf(subjects.node(0xffff_ffff_ffff_ffffn, "feed"))).toBe(0xffff_ffff_ffff_ffffn);
+    expect(respondingMember(subjects.node(0xan, "propose"))).toBe(0xan);
+    expect(respondingMember(subjects.node(0xffff_ffff_ffff_ffffn, "feed"))).toBe(0xffff_ffff_ffff_ffffn);
     for (const other of [
       subjects.leader,
       subjects.feed(0xan),
@@ -120,7 +120,7 @@ describe("answererOf", () => {
       "q.prod.node.*.read",
       "q.prod.node.a",
     ])
-      expect(answererOf(other)).toBeUndefined();
+      expect(respondingMember(other)).toBeUndefined();
   });
 });
 

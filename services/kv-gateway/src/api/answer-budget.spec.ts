@@ -1,7 +1,7 @@
 import { NO_PRESSURE } from "@quorate/memory";
 import * as fc from "fast-check";
 import type { Share } from "@quorate/protocol";
-import { AnswerBudget, type AnswerClaim } from "./answer-budget";
+import { ResponseBudget, type MemoryReservation } from "./answer-budget";
 
 const ONE: Share = ["one", ""];
 const OTHER: Share = ["other", ""];
@@ -9,14 +9,14 @@ const OTHER: Share = ["other", ""];
 /** Collects the result of each call of `grow`, in order. */
 function growing() {
   const results: string[] = [];
-  const grow = (name: string, claim: AnswerClaim, bytes: number, isLast = false): void =>
+  const grow = (name: string, claim: MemoryReservation, bytes: number, isLast = false): void =>
     claim.grow(bytes, (refusal) => results.push(`${name} ${refusal ?? "ok"}`), isLast);
   return { results, grow };
 }
 
 describe("AnswerBudget", () => {
   it("gives out memory up to the limit, then lets responses wait in order", () => {
-    const budget = new AnswerBudget({ bytesMax: 100 });
+    const budget = new ResponseBudget({ bytesMax: 100 });
     const { results, grow } = growing();
     const [a, b, c] = [budget.open(ONE), budget.open(ONE), budget.open(ONE)];
     grow("a", a, 80);
@@ -30,7 +30,7 @@ describe("AnswerBudget", () => {
   });
 
   it("refuses a response above the limit at once", () => {
-    const budget = new AnswerBudget({ bytesMax: 100 });
+    const budget = new ResponseBudget({ bytesMax: 100 });
     const { results, grow } = growing();
     const claim = budget.open(ONE);
     grow("a", claim, 60);
@@ -39,7 +39,7 @@ describe("AnswerBudget", () => {
   });
 
   it("takes the memory of the youngest response if all of them wait for each other", () => {
-    const budget = new AnswerBudget({ bytesMax: 100, behindPart: 1 });
+    const budget = new ResponseBudget({ bytesMax: 100, behindPart: 1 });
     const { results, grow } = growing();
     const [a, b, c] = [budget.open(ONE), budget.open(ONE), budget.open(ONE)];
     grow("a", a, 40);
@@ -56,7 +56,7 @@ describe("AnswerBudget", () => {
   });
 
   it("lets responses behind the first one hold a quarter, so that little work can be lost", () => {
-    const budget = new AnswerBudget({ bytesMax: 100 });
+    const budget = new ResponseBudget({ bytesMax: 100 });
     const { results, grow } = growing();
     const [a, b] = [budget.open(ONE), budget.open(ONE)];
     grow("a", a, 10);
@@ -69,7 +69,7 @@ describe("AnswerBudget", () => {
   });
 
   it("serves another client before the many responses of one, and a short response at once", () => {
-    const budget = new AnswerBudget({ bytesMax: 100 });
+    const budget = new ResponseBudget({ bytesMax: 100 });
     const { results, grow } = growing();
     const many = Array.from({ length: 100 }, () => budget.open(ONE));
     for (const claim of many) grow("one", claim, 100, true);
@@ -90,11 +90,11 @@ describe("AnswerBudget", () => {
         sizes,
         fc.iterator(fc.nat(), { minLength: Infinity }),
         fc.boolean(),
-        (answers, picks, isShort) => {
-          const budget = new AnswerBudget({ bytesMax: 100 }, { ...NO_PRESSURE, isShort });
+        (responses, picks, isShort) => {
+          const budget = new ResponseBudget({ bytesMax: 100 }, { ...NO_PRESSURE, isShort });
           const ready: (() => void)[] = [];
           let sent = 0;
-          const read = (parts: readonly number[], claim: AnswerClaim, at: number): void => {
+          const read = (parts: readonly number[], claim: MemoryReservation, at: number): void => {
             const isLast = at === parts.length - 1;
             const next = (refusal: string | undefined) => (): void => {
               if (refusal !== undefined) return read(parts, budget.open(OTHER), 0);
@@ -104,12 +104,12 @@ describe("AnswerBudget", () => {
             };
             claim.grow(parts[at]!, (refusal) => ready.push(next(refusal)), isLast);
           };
-          for (const parts of answers) read(parts, budget.open(ONE), 0);
+          for (const parts of responses) read(parts, budget.open(ONE), 0);
           for (let steps = 0; ready.length > 0 && steps < 1000; steps += 1) {
             expect(budget.held).toBeLessThanOrEqual(112);
             ready.splice((picks.next().value as number) % ready.length, 1)[0]!();
           }
-          expect([sent, budget.held, budget.hasWaiting]).toEqual([answers.length, 0, false]);
+          expect([sent, budget.held, budget.hasWaiting]).toEqual([responses.length, 0, false]);
         },
       ),
       { numRuns: 300 },
@@ -117,7 +117,7 @@ describe("AnswerBudget", () => {
   });
 
   it("drops a response that is released while it waits", () => {
-    const budget = new AnswerBudget({ bytesMax: 100 });
+    const budget = new ResponseBudget({ bytesMax: 100 });
     const { results, grow } = growing();
     const [a, b] = [budget.open(ONE), budget.open(ONE)];
     grow("a", a, 100);
@@ -129,7 +129,7 @@ describe("AnswerBudget", () => {
   });
 
   it("never refuses a whole response, and lets one above the limit wait until it is alone", () => {
-    const budget = new AnswerBudget({ bytesMax: 100 });
+    const budget = new ResponseBudget({ bytesMax: 100 });
     const { results, grow } = growing();
     const [a, whole, b] = [budget.open(ONE), budget.open(ONE), budget.open(ONE)];
     grow("a", a, 4);

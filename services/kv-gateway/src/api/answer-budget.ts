@@ -11,11 +11,11 @@ import { invariant, type JoinedBytes } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
 import { NO_PRESSURE, type MemoryPressure } from "@quorate/memory";
 import type { Share } from "@quorate/protocol";
-import type { AnswerParts } from "../call/answer-parts";
-import type { AnswerCallback } from "../call/api-method";
+import type { PartFetcher } from "../call/answer-parts";
+import type { ResponseCallback } from "../call/api-method";
 
 /** Why a response gets no memory: it exceeds the budget, or it was preempted by an earlier response. */
-export type AnswerRefusal = "answer-too-large" | "gave-way";
+export type ResponseRefusal = "answer-too-large" | "gave-way";
 
 /** Responses up to this size aren't counted against the budget. Larger ones count until the client has them. */
 const UNCOUNTED_BYTES_MAX = 2 * 1024 * 1024;
@@ -25,7 +25,7 @@ const UNCOUNTED_BYTES_MAX_UNDER_PRESSURE = 16 * 1024;
 /** A response is small up to the fraction `each` of the budget. All small responses together may use the fraction `all`, on top of the budget. */
 const SMALL_FRACTION = { each: 1 / 32, all: 1 / 8 };
 
-export interface AnswerBudgetOptions {
+export interface ResponseBudgetOptions {
   readonly bytesMax: number;
   /** The fraction of the budget for the incomplete responses behind the first one. They may be preempted, so a small fraction loses less work. Default: a quarter. */
   readonly behindPart?: number;
@@ -45,11 +45,11 @@ interface MemoryRequest {
   readonly bytes: number;
   /** True if the response needs no more after this. */
   readonly isLast: boolean;
-  readonly settled: (refusal: AnswerRefusal | undefined) => void;
+  readonly settled: (refusal: ResponseRefusal | undefined) => void;
 }
 
 /** Allocates the memory for large responses. Each response requests it through a {@link MemoryReservation}. */
-export class AnswerBudget {
+export class ResponseBudget {
   readonly #queue = new FairQueue<Holder>();
   #first: Holder | undefined;
   /** The incomplete responses behind the first one, in the order in which they got memory. */
@@ -63,7 +63,7 @@ export class AnswerBudget {
   #isServing = false;
 
   constructor(
-    private readonly options: AnswerBudgetOptions,
+    private readonly options: ResponseBudgetOptions,
     private readonly memory: MemoryPressure = NO_PRESSURE,
   ) {}
 
@@ -112,7 +112,7 @@ export class AnswerBudget {
     return this.#grants;
   }
 
-  open(flow: Share): AnswerClaim {
+  open(flow: Share): MemoryReservation {
     const holder: Holder = { share: flow, bytes: 0, isShort: true, waiting: undefined, ticket: undefined };
     let reserved = 0;
     return {
@@ -267,14 +267,14 @@ function addedLargeBytes({ isShort: isSmall, bytes, waiting: pendingRequest }: H
 }
 
 /** The memory that one response has reserved from the budget. */
-export interface AnswerClaim {
+export interface MemoryReservation {
   /**
    * Requests memory for more bytes of the response.
    *
    * @param onSettled Called once, possibly at once: with `undefined` when there is memory, otherwise with the reason.
    * @param isLast The response is complete with these bytes.
    */
-  grow(bytes: number, onSettled: (refusal: AnswerRefusal | undefined) => void, isLast?: boolean): void;
+  grow(bytes: number, onSettled: (refusal: ResponseRefusal | undefined) => void, isLast?: boolean): void;
   /** Waits for memory before the response is read. `grow` uses it up first. */
   reserve(bytes: number, onSettled: () => void): void;
   /**
@@ -287,11 +287,11 @@ export interface AnswerClaim {
 }
 
 /** Responds with bytes for which `reservation` holds memory, and frees that memory once they are sent. */
-export function answerHolding(
+export function respondWithReservation(
   bytes: Uint8Array,
-  reservation: Pick<AnswerClaim, "release">,
-  done: AnswerCallback,
-  remainder?: { readonly parts: AnswerParts } | { readonly pieces?: JoinedBytes },
+  reservation: Pick<MemoryReservation, "release">,
+  done: ResponseCallback,
+  remainder?: { readonly parts: PartFetcher } | { readonly pieces?: JoinedBytes },
 ): void {
   let isRetained = false;
   const release = (): void => reservation.release();

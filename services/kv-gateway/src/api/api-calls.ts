@@ -7,11 +7,11 @@ import {
   type Abandonable,
   type CallContext,
   type CallTrace,
-  type AnswerCallback,
+  type ResponseCallback,
   fail,
 } from "../call/api-method";
 import type { FailureCode } from "../call/request-failure";
-import type { LargeAnswerDelivery } from "./large-answer-delivery";
+import type { LargeResponseDelivery } from "./large-answer-delivery";
 
 export interface ApiCallsOptions {
   /** The longest time that a call may take, in milliseconds, even if its caller would wait longer. */
@@ -25,7 +25,7 @@ export interface ApiCallsDependencies {
   readonly tracker: LeaderTracker;
   readonly newest: { readonly revision: number };
   readonly tracer: Tracer;
-  readonly answers: LargeAnswerDelivery;
+  readonly largeResponses: LargeResponseDelivery;
   readonly listener?: CallListener;
 }
 
@@ -48,7 +48,7 @@ export class ApiCalls {
    */
   checked(
     context: CallContext,
-    done: AnswerCallback,
+    done: ResponseCallback,
     start: () => Abandonable | FailureCode | void,
   ): Abandonable | undefined {
     if (lacksLeader(context, this.dependencies.tracker, done)) return undefined;
@@ -69,11 +69,11 @@ export class ApiCalls {
     kind: K,
     bytes: Uint8Array,
     context: CallContext,
-    respond: AnswerCallback,
+    respond: ResponseCallback,
   ): RoutedCall<K> {
-    const done: AnswerCallback = (outcome) => {
+    const done: ResponseCallback = (outcome) => {
       if (outcome.kind === "failed" || outcome.parts === undefined) return respond(outcome);
-      this.dependencies.answers.deliver(outcome.bytes, outcome.parts, context, respond);
+      this.dependencies.largeResponses.deliver(outcome.bytes, outcome.parts, context, respond);
     };
     const startedAt = this.dependencies.clock.now();
     const deadline = startedAt + Math.min(context.timeoutMs, this.options.requestTimeoutMs);
@@ -108,7 +108,7 @@ export class ApiCalls {
     kind: K,
     bytes: Uint8Array,
     context: CallContext,
-    done: AnswerCallback,
+    done: ResponseCallback,
   ): Abandonable {
     const call = this.begin(kind, bytes, context, done);
     to.tell(call);
@@ -167,7 +167,7 @@ const SPAN_NAMES: Readonly<Record<CallKind, string>> = {
 export function isReadable(
   type: { decode(bytes: Uint8Array): unknown },
   request: Uint8Array,
-  done: AnswerCallback,
+  done: ResponseCallback,
 ): boolean {
   try {
     type.decode(request);
@@ -179,7 +179,7 @@ export function isReadable(
 }
 
 /** Returns whether the caller requires a leader and none is known. If so, it fails the call. */
-export function lacksLeader(context: CallContext, tracker: LeaderTracker, done: AnswerCallback): boolean {
+export function lacksLeader(context: CallContext, tracker: LeaderTracker, done: ResponseCallback): boolean {
   if (!context.requireLeader || !tracker.isLeaderless) return false;
   fail(done, "no-leader");
   return true;

@@ -8,7 +8,7 @@ import { healthToken } from "../middleware/auth/health-token";
 import { PASSWORD_BYTES_MAX, type Passwords, hashForUnknown } from "../middleware/auth/passwords";
 import type { LimitListener } from "../middleware/limits/limit-counters";
 import type { LoginAttempts } from "../middleware/limits/login-attempts";
-import { type ApiMethod, type CallContext, type AnswerCallback, fail } from "../call/api-method";
+import { type ApiMethod, type CallContext, type ResponseCallback, fail } from "../call/api-method";
 import { tooManyRequests, type FailureCode, type RequestFailure } from "../call/request-failure";
 import type { WriteCall } from "../call/routed-call";
 import type { ApiCalls } from "./api-calls";
@@ -180,11 +180,11 @@ export class AuthApi {
           if (rejectIfRateLimited()) return;
           if (isMatch && hash === user?.passwordHash) {
             if (isCurrent) return this.#issueToken(result, user, context, done);
-            const answer = {
+            const response = {
               header: result.header,
               token: healthToken(state, user, this.dependencies.wallClock()),
             };
-            return done({ kind: "ok", bytes: etcdserverpb.AuthenticateResponse.encode(answer).finish() });
+            return done({ kind: "ok", bytes: etcdserverpb.AuthenticateResponse.encode(response).finish() });
           }
           attempts.failed(name, client);
           fail(done, "authentication-failed");
@@ -257,7 +257,7 @@ export class AuthApi {
   }
 
   /** Issues a token. A restored cluster has no token key, because its members must have equal states. Its first login sets one through the log. */
-  #issueToken({ access, header }: AuthSnapshot, user: User, context: CallContext, done: AnswerCallback): void {
+  #issueToken({ access, header }: AuthSnapshot, user: User, context: CallContext, done: ResponseCallback): void {
     const { view, tokens, drawTokenKey: randomTokenKey } = this.dependencies;
     if (access.state.tokenKey !== "") {
       // Only the web UI logs in like this. Its token must stay invalid after a logout, even if all gateways restart.
@@ -284,7 +284,7 @@ export class AuthApi {
   }
 
   /** Proposes a change of users or roles. It is made even if its caller has disconnected. */
-  #propose(command: AuthCommand, context: CallContext, done: AnswerCallback): void {
+  #propose(command: AuthCommand, context: CallContext, done: ResponseCallback): void {
     const { calls, proposer, view } = this.dependencies;
     calls.send(proposer, "auth", encodeAuthCommand(command), context, (outcome) => {
       if (outcome.kind === "failed") return done(outcome);
@@ -302,7 +302,7 @@ export class AuthApi {
   #resolvePasswordHash(
     { password, hashedPassword }: { readonly password: string; readonly hashedPassword: string },
     context: CallContext,
-    done: AnswerCallback,
+    done: ResponseCallback,
     next: (hash: string) => void,
   ): void {
     if (password === "" && hashedPassword !== "") {
@@ -320,7 +320,7 @@ export class AuthApi {
     if (!isQueued) this.#rejectQueueFull(done);
   }
 
-  #rejectQueueFull(done: AnswerCallback): void {
+  #rejectQueueFull(done: ResponseCallback): void {
     this.dependencies.limitReached("waiting-passwords");
     fail(done, "too-many-requests");
   }

@@ -1,7 +1,7 @@
-import type { AnswerParts } from "../call/answer-parts";
+import type { PartFetcher } from "../call/answer-parts";
 import type { CallContext } from "../call/api-method";
-import { AnswerBudget } from "./answer-budget";
-import { LargeAnswerDelivery } from "./large-answer-delivery";
+import { ResponseBudget } from "./answer-budget";
+import { LargeResponseDelivery } from "./large-answer-delivery";
 
 describe("a response that is too large to be joined", () => {
   it.each([
@@ -14,9 +14,9 @@ describe("a response that is too large to be joined", () => {
       next: (got: (next: object) => void) => got(part),
       close: jest.fn(),
       counters: [],
-    } as unknown as AnswerParts;
+    } as unknown as PartFetcher;
     const done = jest.fn();
-    const delivery = new LargeAnswerDelivery(new AnswerBudget({ bytesMax: 2 ** 26 }), 2 ** 26);
+    const delivery = new LargeResponseDelivery(new ResponseBudget({ bytesMax: 2 ** 26 }), 2 ** 26);
     delivery.deliver(new Uint8Array(1), parts, {} as CallContext, done);
     expect(done.mock.calls).toMatchObject([[{ kind: "failed", failure }]]);
   });

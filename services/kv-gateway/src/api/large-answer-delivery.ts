@@ -1,11 +1,11 @@
 import { lendMemory } from "@quorate/base";
 import type { Share } from "@quorate/protocol";
-import type { AnswerParts, NextPart } from "../call/answer-parts";
-import { fail, type AnswerCallback, type CallContext } from "../call/api-method";
+import type { PartFetcher, NextPart } from "../call/answer-parts";
+import { fail, type ResponseCallback, type CallContext } from "../call/api-method";
 import { unknownOutcome, type RequestFailure } from "../call/request-failure";
 import { shareOf } from "../call/shares";
-import { AnswerBudget, answerHolding, type AnswerClaim } from "./answer-budget";
-import { FETCHING_BYTES, PassingAnswers } from "./passing-answers";
+import { ResponseBudget, respondWithReservation, type MemoryReservation } from "./answer-budget";
+import { FETCHING_BYTES, StreamingSlots } from "./passing-answers";
 
 /** How many responses may be fetched for joining at the same time. */
 export const JOINED_MAX = 8;
@@ -19,21 +19,21 @@ const NO_MEMORY_MESSAGE =
  *
  * Clients that read lists slowly may hold all of `budget`. So streamed parts have memory of their own, and so have the responses to writes.
  */
-export class LargeAnswerDelivery {
+export class LargeResponseDelivery {
   /** The budget for fetching first parts. Only the first part shows how much memory the complete response needs. If first parts shared a budget with complete responses, they could fill it and wait for ever. */
-  readonly #firstParts = new AnswerBudget({ bytesMax: JOINED_MAX * FETCHING_BYTES });
-  readonly #streamedReads: PassingAnswers;
-  readonly #streamedWrites: PassingAnswers;
-  readonly #joinedWrites: AnswerBudget;
+  readonly #firstParts = new ResponseBudget({ bytesMax: JOINED_MAX * FETCHING_BYTES });
+  readonly #streamedReads: StreamingSlots;
+  readonly #streamedWrites: StreamingSlots;
+  readonly #joinedWrites: ResponseBudget;
 
   /** @param joinedBytesMax A response up to this size is joined even if it exceeds the budget. */
   constructor(
-    private readonly budget: AnswerBudget,
+    private readonly budget: ResponseBudget,
     private readonly wholeBytesMax: number,
   ) {
-    this.#streamedReads = new PassingAnswers(budget.bytesMax / 2);
-    this.#streamedWrites = new PassingAnswers(budget.bytesMax / 4);
-    this.#joinedWrites = new AnswerBudget({ bytesMax: budget.bytesMax / 4 });
+    this.#streamedReads = new StreamingSlots(budget.bytesMax / 2);
+    this.#streamedWrites = new StreamingSlots(budget.bytesMax / 4);
+    this.#joinedWrites = new ResponseBudget({ bytesMax: budget.bytesMax / 4 });
   }
 
   /** True if a response waits for the memory of others. */
@@ -48,17 +48,17 @@ export class LargeAnswerDelivery {
    *
    * @param borrowedHeader The beginning of the response. It is copied.
    */
-  deliver(borrowedHeader: Uint8Array, parts: AnswerParts, context: CallContext, done: AnswerCallback): void {
+  deliver(borrowedHeader: Uint8Array, parts: PartFetcher, context: CallContext, done: ResponseCallback): void {
     const header = new Uint8Array(borrowedHeader);
     // Streamed parts become garbage, which must be collected as fast as they come.
     parts.counters.push((bytes) => void this.budget.noteArrival(bytes));
     const flow = shareOf(context);
     if (context.takesParts === true)
       return this.claimPassing(flow, parts.isOfWrite, (slot) =>
-        answerHolding(header, slot, done, { parts }),
+        respondWithReservation(header, slot, done, { parts }),
       );
     const joinSlot = this.#firstParts.open(flow);
-    const ended: AnswerCallback = (outcome) => {
+    const ended: ResponseCallback = (outcome) => {
       done(outcome);
       joinSlot.release();
     };
@@ -77,7 +77,7 @@ export class LargeAnswerDelivery {
   claimPassing(
     flow: Share,
     isOfWrite: boolean,
-    admitted: (slot: Pick<AnswerClaim, "release">) => void,
+    admitted: (slot: Pick<MemoryReservation, "release">) => void,
   ): void {
     (isOfWrite ? this.#streamedWrites : this.#streamedReads).enter(flow, admitted);
   }
@@ -87,13 +87,13 @@ export class LargeAnswerDelivery {
    *
    * @param granted Called once, possibly at once. The reservation must be released.
    */
-  claimWhole(flow: Share, isOfWrite: boolean, bytes: number, granted: (reservation: AnswerClaim) => void): void {
+  claimWhole(flow: Share, isOfWrite: boolean, bytes: number, granted: (reservation: MemoryReservation) => void): void {
     const usesWriteBudget = isOfWrite && bytes <= this.#joinedWrites.bytesMax && !this.budget.hasRoom(bytes, true);
     const reservation = (usesWriteBudget ? this.#joinedWrites : this.budget).open(flow);
     reservation.takeAll(bytes, () => granted(reservation));
   }
 
-  #measure(header: Uint8Array, parts: AnswerParts, done: AnswerCallback): void {
+  #measure(header: Uint8Array, parts: PartFetcher, done: ResponseCallback): void {
     parts.measure((failure) => {
       if (failure !== undefined) done({ kind: "failed", failure });
       else if (this.#mayJoin(parts, parts.totalBytes, done)) done({ kind: "ok", bytes: header, parts });
@@ -101,7 +101,7 @@ export class LargeAnswerDelivery {
   }
 
   /** Returns whether a response is small enough to be joined. If not, it fails the call. */
-  #mayJoin(parts: AnswerParts, totalBytes: number, done: AnswerCallback): boolean {
+  #mayJoin(parts: PartFetcher, totalBytes: number, done: ResponseCallback): boolean {
     if (totalBytes <= Math.max(this.wholeBytesMax, this.budget.bytesMax)) return true;
     parts.close();
     // A definite failure would tell the client that it may repeat the write.
@@ -111,13 +111,13 @@ export class LargeAnswerDelivery {
     return false;
   }
 
-  #join(header: Uint8Array, parts: AnswerParts, flow: Share, done: AnswerCallback): void {
+  #join(header: Uint8Array, parts: PartFetcher, flow: Share, done: ResponseCallback): void {
     parts.next((first) => {
       if (first.kind === "lost") return done({ kind: "failed", failure: first.failure });
       if (!this.#mayJoin(parts, first.totalBytes, done)) return;
       this.claimWhole(flow, parts.isOfWrite, header.length + first.totalBytes, (reservation) =>
         joinParts(header, first, parts, (joined) => {
-          if (joined instanceof Uint8Array) return answerHolding(joined, reservation, done);
+          if (joined instanceof Uint8Array) return respondWithReservation(joined, reservation, done);
           reservation.release();
           done({ kind: "failed", failure: joined });
         }),
@@ -134,7 +134,7 @@ export class LargeAnswerDelivery {
 export function joinParts(
   header: Uint8Array,
   first: NextPart,
-  parts: AnswerParts,
+  parts: PartFetcher,
   done: (result: Uint8Array | RequestFailure) => void,
 ): void {
   if (first.kind === "lost") return done(first.failure);

@@ -1,8 +1,8 @@
-import { FETCHING_BYTES, PassingAnswers } from "./passing-answers";
+import { FETCHING_BYTES, StreamingSlots } from "./passing-answers";
 
 describe("PassingAnswers", () => {
   it("leaves half of the places to other connections, and passes a free one on", () => {
-    const passing = new PassingAnswers(4 * FETCHING_BYTES);
+    const passing = new StreamingSlots(4 * FETCHING_BYTES);
     const places: { name: string; release(): void }[] = [];
     for (const name of ["a1", "a2", "a3", "b1", "c1", "d1"])
       passing.enter(["host", name[0]!], (place) => places.push({ name, ...place }));

@@ -1,16 +1,16 @@
 import type { Share } from "@quorate/protocol";
-import { AnswerBudget, connectionOf, type AnswerClaim } from "./answer-budget";
+import { ResponseBudget, connectionOf, type MemoryReservation } from "./answer-budget";
 
 /** The memory of one response whose parts are being fetched: the parts that are prefetched, here and at the member. */
 export const FETCHING_BYTES = 4 * 1024 * 1024;
 
 /** Limits how many responses are streamed in parts at once. One connection gets at most half of the slots, because it may read slowly. */
-export class PassingAnswers {
-  readonly #all: AnswerBudget;
-  readonly #byConnection = new Map<string, AnswerBudget>();
+export class StreamingSlots {
+  readonly #all: ResponseBudget;
+  readonly #byConnection = new Map<string, ResponseBudget>();
 
   constructor(private readonly bytesMax: number) {
-    this.#all = new AnswerBudget({ bytesMax });
+    this.#all = new ResponseBudget({ bytesMax });
   }
 
   /** True if a response waits for others. */
@@ -23,11 +23,11 @@ export class PassingAnswers {
    *
    * @param admitted Called once, possibly at once. The slot must be released.
    */
-  enter(flow: Share, admitted: (slot: Pick<AnswerClaim, "release">) => void): void {
+  enter(flow: Share, admitted: (slot: Pick<MemoryReservation, "release">) => void): void {
     const connection = connectionOf(flow);
     const connectionBudget = this.#byConnection.getOrInsertComputed(
       connection,
-      () => new AnswerBudget({ bytesMax: this.bytesMax / 2 }),
+      () => new ResponseBudget({ bytesMax: this.bytesMax / 2 }),
     );
     const connectionSlot = connectionBudget.open(flow);
     const globalSlot = this.#all.open(flow);

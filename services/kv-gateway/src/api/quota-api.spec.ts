@@ -12,18 +12,18 @@ describe("a change of a quota", () => {
     for (const node of nodes) node.leader = leader.options.member;
     leader.announce();
     leader.propose = () => refuse("malformed", leader.term, leader.leader);
-    let answer: unknown;
+    let response: unknown;
 
     const request = quorate.api.v1.QuotaSetRequest.encode({
       prefix: utf8("a"),
       limits: { keys: 1 },
     }).finish();
     gateway.quotas.set(request, { timeoutMs: 5000, requireLeader: false }, (outcome) => {
-      answer = outcome.kind === "ok" ? outcome : statusOf(outcome.failure).message;
+      response = outcome.kind === "ok" ? outcome : statusOf(outcome.failure).message;
     });
     time.advance(100);
 
-    expect(answer).toMatch(/could not read the proposal.*start and upgrade all members/);
+    expect(response).toMatch(/could not read the proposal.*start and upgrade all members/);
     gateway.close();
   });
 });

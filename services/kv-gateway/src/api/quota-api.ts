@@ -2,7 +2,7 @@ import { copyOf, type ActorRef, type Clock } from "@quorate/base";
 import { decodeMessage, quorate, saturatingNumber } from "@quorate/protocol";
 import { appliedLimits, faultOfQuotaCommand, type QuotaDefinition } from "@quorate/state-machine";
 import { encodeQuotaCommand, encodeQuotaQuery, quotaDefinitionOf, quotaErrorText } from "@quorate/wire";
-import { fail, type AnswerCallback, type ApiMethod, type CallContext } from "../call/api-method";
+import { fail, type ResponseCallback, type ApiMethod, type CallContext } from "../call/api-method";
 import type { ReadCall, WriteCall } from "../call/routed-call";
 import type { QuotaView } from "../middleware/limits/quota-view";
 import type { ApiCalls } from "./api-calls";
@@ -29,8 +29,8 @@ export class QuotaApi {
       const deadline = this.dependencies.clock.now() + Math.min(context.timeoutMs / 2, COUNTING_MS_MAX);
       this.#change("set", quotaDefinitionOf(request), context, (outcome) => {
         if (outcome.kind === "failed") return done(outcome);
-        const answer = quorate.api.v1.QuotaSetResponse.decode(copyOf(outcome.bytes));
-        this.#respondWhenCounted(answer, deadline, context, done);
+        const response = quorate.api.v1.QuotaSetResponse.decode(copyOf(outcome.bytes));
+        this.#respondWhenCounted(response, deadline, context, done);
       });
     });
 
@@ -57,7 +57,7 @@ export class QuotaApi {
     action: "set" | "remove",
     definition: QuotaDefinition,
     context: CallContext,
-    done: AnswerCallback,
+    done: ResponseCallback,
   ): void {
     const { calls, proposer, view } = this.dependencies;
     const quota = { ...definition, prefix: copyOf(definition.prefix) };
@@ -74,15 +74,15 @@ export class QuotaApi {
 
   /** Responds once the quota's keys are counted, or at the deadline. A large prefix is counted in steps, and its quota is fully enforced only afterwards. */
   #respondWhenCounted(
-    answer: quorate.api.v1.QuotaSetResponse.$Properties,
+    response: quorate.api.v1.QuotaSetResponse.$Properties,
     deadline: number,
     context: CallContext,
-    done: AnswerCallback,
+    done: ResponseCallback,
   ): void {
     const { calls, clock, readers } = this.dependencies;
-    const { prefix, use } = answer.quota!;
+    const { prefix, use } = response.quota!;
     if (use?.counting !== true || clock.now() >= deadline)
-      return done({ kind: "ok", bytes: quorate.api.v1.QuotaSetResponse.encode(answer).finish() });
+      return done({ kind: "ok", bytes: quorate.api.v1.QuotaSetResponse.encode(response).finish() });
     clock.setTimer(COUNTING_PAUSE_MS, () => {
       const query = encodeQuotaQuery({ prefix: prefix!, limit: 1 });
       const pollContext = { ...context, timeoutMs: Math.max(deadline - clock.now(), COUNTING_PAUSE_MS) };
@@ -91,8 +91,8 @@ export class QuotaApi {
           outcome.kind === "ok" ? quorate.api.v1.QuotaListResponse.decode(outcome.bytes) : undefined;
         // The quota may have been removed, and the first one may then be that of a longer prefix.
         const currentUse = page?.quotas.find((quota) => quota.prefix?.length === prefix!.length)?.use;
-        const quota = { ...answer.quota, use: currentUse ?? use };
-        this.#respondWhenCounted({ ...answer, quota }, currentUse == null ? 0 : deadline, context, done);
+        const quota = { ...response.quota, use: currentUse ?? use };
+        this.#respondWhenCounted({ ...response, quota }, currentUse == null ? 0 : deadline, context, done);
       });
     });
   }

@@ -5,13 +5,13 @@ import { SlowLink } from "../../../../libs/transport/testing/slow-link";
 import {
   ALL_PARTS,
   decodeReadRequest,
-  encodeAnswerPart,
+  encodeResponsePart,
   Subjects,
-  type AnswerPartRequest,
+  type ResponsePartRequest,
 } from "@quorate/wire";
 import { definite } from "./request-failure";
 import { memberId } from "../../testing/bench";
-import { AnswerParts, type NextPart } from "./answer-parts";
+import { PartFetcher, type NextPart } from "./answer-parts";
 
 const PARTS = 10;
 
@@ -22,18 +22,18 @@ function build(partMs = 0) {
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const subjects = new Subjects(parseClusterName("c"));
   const member = network.connect("member");
-  const asked: AnswerPartRequest[] = [];
-  const state = { answers: true, holds: true };
+  const asked: ResponsePartRequest[] = [];
+  const state = { responses: true, holds: true };
   member.subscribe(subjects.node(memberId(1), "read"), ({ payload, reply }) => {
     const { part } = decodeReadRequest(new Uint8Array(payload));
     asked.push(part!);
-    if (reply === undefined || !state.answers) return;
+    if (reply === undefined || !state.responses) return;
     const { index } = part!;
     const content = new Uint8Array(index === PARTS - 1 ? 1 : 3).fill(index);
     const totalBytes = state.holds ? 3 * PARTS - 2 : 0;
-    link.send(() => member.publish(reply, encodeAnswerPart({ totalBytes, content })));
+    link.send(() => member.publish(reply, encodeResponsePart({ totalBytes, content })));
   });
-  const parts = new AnswerParts(
+  const parts = new PartFetcher(
     { member: memberId(1), id: 9n, lost: definite("timeout-connection-lost") },
     network.connect("gateway"),
     subjects,
@@ -41,7 +41,7 @@ function build(partMs = 0) {
   );
   const next = (): NextPart | undefined => {
     let part: NextPart | undefined;
-    parts.next((answer) => void (part = answer));
+    parts.next((response) => void (part = response));
     time.advance(10);
     return part;
   };
@@ -60,7 +60,7 @@ describe("the parts of a large response", () => {
       ...Array<boolean>(PARTS - 1).fill(false),
       true,
     ]);
-    expect(asked.at(-1)).toEqual({ answer: 9n, index: 0, neededFrom: ALL_PARTS });
+    expect(asked.at(-1)).toEqual({ response: 9n, index: 0, neededFrom: ALL_PARTS });
     expect(asked).toHaveLength(PARTS + 1);
   });
 
@@ -94,7 +94,7 @@ describe("the parts of a large response", () => {
     time.advance(100);
     expect(asked).toEqual([]);
     time.advance(900);
-    expect(asked).toEqual([{ answer: 9n, index: 0, neededFrom: 0 }]);
+    expect(asked).toEqual([{ response: 9n, index: 0, neededFrom: 0 }]);
   });
 
   it("stay at the member while the caller pauses", () => {
@@ -107,23 +107,23 @@ describe("the parts of a large response", () => {
 
   it.each([6000, 25_000])("are requested again after %i ms without a response", (outageMs) => {
     const { time, parts, state } = build();
-    state.answers = false;
+    state.responses = false;
     let part: NextPart | undefined;
-    parts.next((answer) => void (part = answer));
+    parts.next((response) => void (part = response));
     time.advance(outageMs);
-    state.answers = true;
+    state.responses = true;
     time.advance(10_000);
     expect(part).toMatchObject({ kind: "part", totalBytes: 28 });
   });
 
   it.each([
-    ["does not hold the answer any more", { answers: true, holds: false }, 10],
-    ["stays silent", { answers: false, holds: true }, 60_000],
+    ["does not hold the answer any more", { responses: true, holds: false }, 10],
+    ["stays silent", { responses: false, holds: true }, 60_000],
   ])("are lost if the member %s", (_title, change, withinMs) => {
     const { time, parts, state } = build();
     Object.assign(state, change);
     let part: NextPart | undefined;
-    parts.next((answer) => void (part = answer));
+    parts.next((response) => void (part = response));
     time.advance(withinMs);
     expect(part).toEqual({ kind: "lost", failure: definite("timeout-connection-lost") });
   });
@@ -132,7 +132,7 @@ describe("the parts of a large response", () => {
     const { time, parts, member } = build();
     void member[Symbol.asyncDispose]();
     let part: NextPart | undefined;
-    parts.next((answer) => void (part = answer));
+    parts.next((response) => void (part = response));
     time.advance(6000); // the first request was in flight
     expect(part).toMatchObject({ kind: "lost" });
   });

@@ -1,10 +1,10 @@
 import { EMPTY_BYTES, type Clock, type Timer } from "@quorate/base";
 import { tryDecode } from "@quorate/protocol";
 import { PartPace, type RequestResult, type Transport } from "@quorate/transport";
-import { ALL_PARTS, decodeAnswerPart, encodeAnswerPartRequest, type Subjects } from "@quorate/wire";
+import { ALL_PARTS, decodeResponsePart, encodeResponsePartRequest, type Subjects } from "@quorate/wire";
 import type { RequestFailure } from "./request-failure";
 
-export interface AnswerPartsOptions {
+export interface PartFetcherOptions {
   /** The member that holds the response. */
   readonly member: bigint;
   /** The response's id at that member. */
@@ -38,7 +38,7 @@ const KEEP_ALIVE_MS = 20_000;
 const FIRST_KEEP_ALIVE_MS = 500;
 
 /** Fetches the rest of a large response from the member that holds it, as fast as the caller reads. */
-export class AnswerParts {
+export class PartFetcher {
   /** Listeners that are called with the size of each part that the caller gets. */
   readonly counters: ((bytes: number) => void)[] = [];
   #size: { readonly totalBytes: number; readonly parts: number } | undefined;
@@ -60,7 +60,7 @@ export class AnswerParts {
   #isLost = false;
 
   constructor(
-    private readonly options: AnswerPartsOptions,
+    private readonly options: PartFetcherOptions,
     private readonly transport: Transport,
     private readonly subjects: Subjects,
     private readonly clock: Clock,
@@ -120,8 +120,8 @@ export class AnswerParts {
 
   #requestPart(index: number): void {
     const { member, id } = this.options;
-    const request = encodeAnswerPartRequest({
-      answer: id,
+    const request = encodeResponsePartRequest({
+      response: id,
       index,
       neededFrom: this.#nextReturned,
       isSizeOnly: this.#isMeasuring,
@@ -145,7 +145,7 @@ export class AnswerParts {
       });
       return;
     }
-    const part = tryDecode(decodeAnswerPart, result.payload);
+    const part = tryDecode(decodeResponsePart, result.payload);
     if (part === undefined || part.totalBytes === 0) return this.#failAsLost();
     const { totalBytes, content } = part;
     if (this.#isMeasuring) return this.#onMeasured(totalBytes);
@@ -199,7 +199,7 @@ export class AnswerParts {
     const { member, id } = this.options;
     this.transport.publish(
       this.subjects.node(member, "read"),
-      encodeAnswerPartRequest({ answer: id, index, neededFrom }),
+      encodeResponsePartRequest({ response: id, index, neededFrom }),
     );
   }
 }

@@ -8,7 +8,7 @@ import type { ClientOrigin } from "./client-origin";
 import { type FailureCode, type RequestFailure, definite } from "./request-failure";
 
 /** The largest response that fits into one NATS reply or one JSON text. */
-export const ANSWER_BYTES_MAX = 48 * 1024 * 1024;
+export const RESPONSE_BYTES_MAX = 48 * 1024 * 1024;
 
 /** Over NATS, a response below this size is sent at once. Flow control would cost more than its memory. */
 export const PACED_BYTES_MIN = 256 * 1024;
@@ -19,8 +19,8 @@ export interface CallContext {
   readonly timeoutMs: number;
   /** True: fail at once if no leader is known (etcd's `hasleader` metadata). */
   readonly requireLeader: boolean;
-  /** The largest response that the caller can receive, in bytes. Default {@link ANSWER_BYTES_MAX}. */
-  readonly answerBytesMax?: number | undefined;
+  /** The largest response that the caller can receive, in bytes. Default {@link RESPONSE_BYTES_MAX}. */
+  readonly responseBytesMax?: number | undefined;
   /** True: a serializable read may be older than a response that this gateway has already sent. No client may see its header. */
   readonly mayLag?: true;
   /** True: a large response may come in parts, see `CallOutcome` and `StreamSink`. Otherwise it is joined first. */
@@ -89,7 +89,7 @@ export interface WatchableRanges {
   onChange(listener: () => void): () => void;
 }
 
-export type AnswerCallback = (outcome: CallOutcome) => void;
+export type ResponseCallback = (outcome: CallOutcome) => void;
 
 /** A call whose response the caller may stop waiting for. */
 export interface Abandonable {
@@ -106,11 +106,11 @@ export interface Abandonable {
 export type ApiMethod = (
   request: Uint8Array,
   context: CallContext,
-  done: AnswerCallback,
+  done: ResponseCallback,
 ) => Abandonable | undefined;
 
 /** Fails a call with a definite failure: the request had no effect. */
-export function fail(done: AnswerCallback, code: FailureCode, detail?: string): undefined {
+export function fail(done: ResponseCallback, code: FailureCode, detail?: string): undefined {
   done({ kind: "failed", failure: definite(code, detail) });
 }
 

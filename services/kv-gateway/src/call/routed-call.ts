@@ -6,7 +6,7 @@ import type { Headers } from "@quorate/transport";
 import type { RawCommand, RawLeaseQuery, RawRead } from "@quorate/wire";
 import { EMPTY_BYTES, type Instant, type JoinedBytes } from "@quorate/base";
 import type { AnswerStream } from "@quorate/transport";
-import type { AnswerParts } from "./answer-parts";
+import type { PartFetcher } from "./answer-parts";
 import type { JsonText } from "./json-text";
 import type { RequestFailure } from "./request-failure";
 
@@ -31,7 +31,7 @@ export type CallOutcome =
        * Set for a large response, if the caller takes parts: the data after `bytes`. The receiver must read it to the end or
        * close it.
        */
-      readonly parts?: AnswerParts | undefined;
+      readonly parts?: PartFetcher | undefined;
       /**
        * Set for a large JSON response, if the caller takes parts. `bytes` is empty. The receiver must read it to the end or
        * close it.
@@ -42,12 +42,12 @@ export type CallOutcome =
       /** Set for a response to a batch that is too large for one message. `bytes` is empty. The receiver must close it. */
       readonly stream?: AnswerStream;
       /** Set for a large response: the receiver must use it if it keeps `bytes` after the callback. */
-      readonly hold?: AnswerHold | undefined;
+      readonly hold?: ResponseMemoryHandle | undefined;
     }
   | { readonly kind: "failed"; readonly failure: RequestFailure };
 
 /** A handle to the memory of a large response, which counts against the budget for such responses. */
-export interface AnswerHold {
+export interface ResponseMemoryHandle {
   /** Keeps the bytes valid until `release` instead of until the callback returns. */
   keep(): void;
   /** Frees the memory. Idempotent. */
@@ -55,10 +55,10 @@ export interface AnswerHold {
 }
 
 /** The handle of a response that owns its memory, and counts against no budget. */
-const UNBUDGETED: AnswerHold = { keep: () => {}, release: () => {} };
+const UNBUDGETED: ResponseMemoryHandle = { keep: () => {}, release: () => {} };
 
 /** True if the response counts against a budget. Only then can it wait for its client without a limit of its own. */
-export function isBudgeted(handle: AnswerHold | undefined): handle is AnswerHold {
+export function isBudgeted(handle: ResponseMemoryHandle | undefined): handle is ResponseMemoryHandle {
   return handle !== undefined && handle !== UNBUDGETED;
 }
 
@@ -78,7 +78,7 @@ export interface Attempt {
   readonly sentAt: Instant;
   /** The trace that the member continues: that of the first sampled call. */
   readonly trace: TraceContext | undefined;
-  answerHeaders: Headers | undefined;
+  responseHeaders: Headers | undefined;
 }
 
 export interface RoutedCallFields<K extends CallKind> {
@@ -202,7 +202,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
    *
    * @param header The beginning of the response.
    */
-  succeedInParts(header: Uint8Array, parts: AnswerParts): void {
+  succeedInParts(header: Uint8Array, parts: PartFetcher): void {
     if (this.settled) parts.close();
     else this.#settle({ kind: "ok", bytes: header, parts });
   }

@@ -21,7 +21,7 @@ export interface StreamSink {
    * @returns False if the caller reads too slowly. This response is still delivered, but the method should wait for
    * {@link StreamCall.drained} before it sends more.
    */
-  send(answer: Uint8Array, followingBytes?: number): boolean;
+  send(response: Uint8Array, followingBytes?: number): boolean;
   /** Sends the shared responses until none remains, or until `send` would return false. */
   sendShared(shared: SharedMessages): boolean;
   /** Stops reading requests until {@link resume}, which slows the caller down. Requests that were already read still come. */

@@ -4,17 +4,17 @@ import { memberId } from "../../testing/bench";
 import { testGateway } from "../../testing/test-gateway";
 import { GatewayMetrics } from "./gateway-metrics";
 
-const ANSWER_MS = 1000;
+const RESPONSE_TIMEOUT_MS = 1000;
 
 function build(homeMember: ReturnType<typeof memberId> | undefined) {
   const time = new VirtualTime();
   const { gateway, nodes } = testGateway({ clock: time, scheduler: time }, { homeMember });
-  const metrics = new GatewayMetrics({ answerMs: ANSWER_MS }, gateway, new MetricRegistry());
+  const metrics = new GatewayMetrics({ statusTimeoutMs: RESPONSE_TIMEOUT_MS }, gateway, new MetricRegistry());
   for (const node of nodes) node.metrics = `of_member ${node.options.member}\n`;
   const collect = (): string => {
     let text = "";
     metrics.collect((given) => (text = given));
-    time.advance(2 * ANSWER_MS + 1);
+    time.advance(2 * RESPONSE_TIMEOUT_MS + 1);
     return text;
   };
   const shown = (name: string): string | undefined => new RegExp(`^${name} (.*)$`, "m").exec(collect())?.[1];

@@ -9,7 +9,7 @@ import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION } from "../version";
 
 export interface GatewayMetricsOptions {
   /** How long the metrics wait for the member's status, in milliseconds. */
-  readonly answerMs: number;
+  readonly statusTimeoutMs: number;
 }
 
 /** The metrics of a gateway and its home member, with etcd's names where etcd has them. They are read only when they are collected. */
@@ -46,7 +46,7 @@ export class GatewayMetrics {
 
   /** Passes all metrics to `done`, in Prometheus' format. Those of the member are left out if it does not answer in time. */
   collect(done: (text: string) => void): void {
-    const { answerMs: statusTimeoutMs } = this.options;
+    const { statusTimeoutMs } = this.options;
     const leader = this.gateway.tracker.leader?.member;
     this.#member = this.gateway.directory.homeMember ?? this.#member ?? leader;
     const member = this.#member;

@@ -1,6 +1,6 @@
 import { traceHeaders } from "@quorate/telemetry";
 import { requestPayload, type Headers, type Transport, type RequestResult } from "@quorate/transport";
-import { memberWaitsOf, type Subjects, type AnswerAs, type Result } from "@quorate/wire";
+import { memberWaitsOf, type Subjects, type RespondAs, type Result } from "@quorate/wire";
 import {
   type Clock,
   type Instant,
@@ -21,7 +21,7 @@ export interface BatchDependencies {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** Returns the member id to put into response headers. */
-  readonly answerAs: () => AnswerAs;
+  readonly answerAs: () => RespondAs;
   readonly newest: NewestRevision;
   /** Called for each call that is refused because the queue is full. */
   readonly limitReached?: (limit: QueueLimit) => void;
@@ -126,7 +126,7 @@ export abstract class BatchSender<
   ): void {
     const { transport, clock } = this.dependencies;
     const trace = calls.find((call) => call.traceContext !== undefined)?.traceContext;
-    const attempt: Attempt = { sentAt: clock.now(), trace, answerHeaders: undefined };
+    const attempt: Attempt = { sentAt: clock.now(), trace, responseHeaders: undefined };
     for (const call of calls) call.attempt = attempt;
     this.#waitedMs = attempt.sentAt - calls[0]!.startedAt;
     const traced = traceHeaders(trace);
@@ -140,7 +140,7 @@ export abstract class BatchSender<
         lasting: true,
       },
       (result) => {
-        if (result.kind === "answer") attempt.answerHeaders = result.headers;
+        if (result.kind === "answer") attempt.responseHeaders = result.headers;
         onResult(result);
       },
     );
@@ -149,7 +149,7 @@ export abstract class BatchSender<
   /** Records what the calls of a completed batch have cost. */
   protected learn({ calls }: Batch, results: readonly Result[]): void {
     this.#lastResponseAt = this.dependencies.clock.now();
-    const headers = calls[0]!.attempt?.answerHeaders;
+    const headers = calls[0]!.attempt?.responseHeaders;
     const { apply = 0, read = 0 } = headers === undefined ? {} : memberWaitsOf(headers);
     this.queue.costs.learn(calls, results, apply + read);
   }

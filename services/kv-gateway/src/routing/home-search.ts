@@ -3,7 +3,7 @@ import type { Logger } from "@quorate/telemetry";
 import type { Subscription } from "@quorate/transport";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import type { MemberId } from "./leader-view";
-import { NODE_ANSWER_MS } from "./node-queries";
+import { NODE_TIMEOUT_MS } from "./node-queries";
 import type { Routing } from "./routing";
 
 export interface HomeSearchOptions {
@@ -61,7 +61,7 @@ export class HomeSearch implements Disposable {
     this.#roundRobin += 1;
     const target = tracker.leader?.member ?? knownMembers[this.#roundRobin % knownMembers.length];
     if (target === undefined) return;
-    queries.status(target, NODE_ANSWER_MS, (status) => {
+    queries.status(target, NODE_TIMEOUT_MS, (status) => {
       if (status !== undefined && status.members.length > 0) this.#learn(status);
     });
   }

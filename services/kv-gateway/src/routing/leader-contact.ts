@@ -1,7 +1,7 @@
 import { everyBeat, type Clock, type Instant, type Timer } from "@quorate/base";
 import type { Subscription } from "@quorate/transport";
 import type { LeaderTracker } from "./leader-tracker";
-import { NODE_ANSWER_MS, type NodeQueries } from "./node-queries";
+import { NODE_TIMEOUT_MS, type NodeQueries } from "./node-queries";
 
 const POLL_INTERVAL_MS = 500;
 
@@ -21,7 +21,7 @@ export class LeaderContact {
 
   get isLost(): boolean {
     const now = this.clock.now();
-    return this.tracker.leader === undefined || now - (this.#unansweredSince ?? now) >= NODE_ANSWER_MS;
+    return this.tracker.leader === undefined || now - (this.#unansweredSince ?? now) >= NODE_TIMEOUT_MS;
   }
 
   /** Starts to poll the leader. A gateway in a member's process needn't, because it gets the notices of its own raft-node. */
@@ -39,7 +39,7 @@ export class LeaderContact {
     if (leader === undefined) return;
     this.#unansweredSince ??= this.clock.now();
     // On a slow link, a late response counts too.
-    this.queries.status(leader.member, 4 * NODE_ANSWER_MS, (status) => {
+    this.queries.status(leader.member, 4 * NODE_TIMEOUT_MS, (status) => {
       if (status?.leader !== undefined) this.#unansweredSince = undefined;
     });
   }

@@ -5,7 +5,7 @@ import { definite, unknownOutcome, type FailureCode, type RequestFailure } from 
 import { LeaderTarget } from "./read-targets";
 import type { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
-import { readableAnswer } from "./node-result";
+import { decodeBatchResults } from "./node-result";
 import type { TimeoutCause } from "./timeout-cause";
 
 /** The limit for pending requests. They are rare, and one more is refused. */
@@ -126,10 +126,10 @@ export class LeaderRequests {
   }
 
   #onResponse(request: PendingRequest, leader: MemberId, payload: Uint8Array): void {
-    const answer = readableAnswer(payload, 1);
-    if (answer === undefined) return this.#onNoResponse(request);
-    if (answer.kind === "refused") {
-      const { refusal } = answer;
+    const response = decodeBatchResults(payload, 1);
+    if (response === undefined) return this.#onNoResponse(request);
+    if (response.kind === "refused") {
+      const { refusal } = response;
       this.#target.failed(leader, { kind: "refused", refusal });
       if (refusal.reason === "malformed")
         return this.#fail(request, definite("internal", "the leader could not read the order"));
@@ -138,7 +138,7 @@ export class LeaderRequests {
       if (refusal.reason === "configuration-pending") request.refusedFor = "membership-unsettled";
       return this.#retryLater(request);
     }
-    const [result] = answer.results;
+    const [result] = response.results;
     if (!result!.ok) return this.#fail(request, definite(result!.failure.code, result!.failure.detail));
     this.#pending.delete(request);
     request.done({ kind: "ok", bytes: result!.bytes, by: leader });

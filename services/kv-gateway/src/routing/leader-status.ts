@@ -1,7 +1,7 @@
 import type { Clock } from "@quorate/base";
 import type { NodeStatus } from "@quorate/wire";
 import type { MemberId } from "./leader-view";
-import { type NodeQueries, NODE_ANSWER_MS } from "./node-queries";
+import { type NodeQueries, NODE_TIMEOUT_MS } from "./node-queries";
 
 type StatusCallback = (status: NodeStatus | undefined) => void;
 
@@ -25,7 +25,7 @@ export class LeaderStatus {
     const [member, ...others] = candidates;
     const remainingMs = deadline - this.clock.now();
     if (member === undefined || remainingMs <= 0) return done(undefined);
-    this.queries.status(member, Math.min(remainingMs, NODE_ANSWER_MS), (status) => {
+    this.queries.status(member, Math.min(remainingMs, NODE_TIMEOUT_MS), (status) => {
       if (status === undefined) this.find(others, deadline, done);
       else if (leads(status)) done(status);
       else this.#queryAll(others, status, deadline, done);
@@ -35,7 +35,7 @@ export class LeaderStatus {
   /** Queries all members, and passes on the status of the first one that leads, or else the one with the highest term. */
   #queryAll(members: readonly MemberId[], knownStatus: NodeStatus, deadline: number, done: StatusCallback): void {
     // Half of the time, so that the caller still gets the known status if a member hangs.
-    const timeoutMs = Math.min(Math.floor((deadline - this.clock.now()) / 2), NODE_ANSWER_MS);
+    const timeoutMs = Math.min(Math.floor((deadline - this.clock.now()) / 2), NODE_TIMEOUT_MS);
     if (members.length === 0 || timeoutMs <= 0) return done(knownStatus);
     let newest = knownStatus;
     let pendingCount = members.length;

@@ -2,7 +2,7 @@ import { type Clock, type Timer, onBeat } from "@quorate/base";
 import type { ByRole } from "@quorate/quorum";
 import type { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
-import { type NodeQueries, NODE_ANSWER_MS } from "./node-queries";
+import { type NodeQueries, NODE_TIMEOUT_MS } from "./node-queries";
 
 const REFRESH_MS = 5000;
 /** The refresh interval until the first response. */
@@ -78,7 +78,7 @@ export class MemberDirectory {
     this.#roundRobin += 1;
     this.#timer = onBeat(this.clock, hasList ? REFRESH_MS : INITIAL_REFRESH_MS, () => this.#refresh());
     if (target === undefined) return;
-    this.queries.status(target, NODE_ANSWER_MS, (status) => {
+    this.queries.status(target, NODE_TIMEOUT_MS, (status) => {
       if (this.#closed || status === undefined || status.members.length === 0) return;
       const lists: ByRole<MemberId[]> = { voter: [], learner: [] };
       for (const { id, role } of status.members) lists[role].push(id);

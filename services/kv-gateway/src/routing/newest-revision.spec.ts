@@ -1,7 +1,7 @@
 import { etcdserverpb } from "@quorate/protocol";
 import { NewestRevision } from "./newest-revision";
 
-function answer(revision: number): { ok: true; bytes: Uint8Array } {
+function respond(revision: number): { ok: true; bytes: Uint8Array } {
   return {
     ok: true,
     bytes: etcdserverpb.PutResponse.encode({ header: { clusterId: 7, revision } }).finish(),
@@ -12,9 +12,9 @@ describe("NewestRevision", () => {
   it("has the highest revision of all responses", () => {
     const newest = new NewestRevision();
     expect(newest.revision).toBe(0);
-    newest.noteAll([answer(5), answer(6), { ok: false }]);
+    newest.noteAll([respond(5), respond(6), { ok: false }]);
     expect(newest.revision).toBe(6);
-    newest.noteAll([answer(4)]);
+    newest.noteAll([respond(4)]);
     newest.noteAll([{ ok: false }]);
     newest.noteAll([{ ok: true, bytes: new Uint8Array(0) }]);
     expect(newest.revision).toBe(6);

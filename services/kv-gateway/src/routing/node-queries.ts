@@ -3,7 +3,7 @@ import { tryDecode } from "@quorate/protocol";
 import { requestPayload, type RequestResult, type Transport } from "@quorate/transport";
 import {
   decodeNodeStatus,
-  decodeNodeAnswer,
+  decodeNodeResponse,
   encodeMaintenanceRequest,
   encodeReadRequest,
   decodeExpiredLeases,
@@ -14,7 +14,7 @@ import {
   NODE_QUESTIONS,
   NODE_STATUSES,
   type ExpiredLeaseList,
-  type NodeAnswer,
+  type NodeResponse,
   type NodeStatus,
   type Note,
   type RawMaintenanceQuery,
@@ -29,7 +29,7 @@ import {
 import type { MemberId } from "./leader-view";
 
 /** How long one node may take to respond to a request that is not batched, before another one is tried. */
-export const NODE_ANSWER_MS = 1000;
+export const NODE_TIMEOUT_MS = 1000;
 
 const STATUS_QUERY = NODE_QUESTIONS.pack({ kind: "status" });
 
@@ -109,7 +109,7 @@ export class NodeQueries {
   ): void {
     const emptyRead = encodeReadRequest({ ...request, reads: [] });
     this.#request(member, "read", emptyRead, timeoutMs, (payload) => {
-      done(payload !== undefined && tryDecode(decodeNodeAnswer, payload)?.kind === "results");
+      done(payload !== undefined && tryDecode(decodeNodeResponse, payload)?.kind === "results");
     });
   }
 
@@ -122,7 +122,7 @@ export class NodeQueries {
     member: MemberId,
     query: RawMaintenanceQuery,
     timeoutMs: number,
-    done: (answer: NodeAnswer | "absent" | undefined) => void,
+    done: (response: NodeResponse | "absent" | undefined) => void,
   ): void {
     this.#sendCommand(member, "maintenance", encodeMaintenanceRequest(query, timeoutMs), timeoutMs, done);
   }
@@ -136,7 +136,7 @@ export class NodeQueries {
     member: MemberId,
     request: SiteOrder,
     timeoutMs: number,
-    done: (answer: NodeAnswer | "absent" | undefined) => void,
+    done: (response: NodeResponse | "absent" | undefined) => void,
   ): void {
     this.#sendCommand(
       member,
@@ -152,10 +152,10 @@ export class NodeQueries {
     operation: "maintenance" | "membership",
     payload: Uint8Array,
     timeoutMs: number,
-    done: (answer: NodeAnswer | "absent" | undefined) => void,
+    done: (response: NodeResponse | "absent" | undefined) => void,
   ): void {
     this.transport.request(this.subjects.node(member, operation), payload, { timeoutMs }, (result) => {
-      if (result.kind === "answer") done(tryDecode(decodeNodeAnswer, result.payload));
+      if (result.kind === "answer") done(tryDecode(decodeNodeResponse, result.payload));
       else done(result.kind === "no-responders" ? "absent" : undefined);
     });
   }
@@ -165,7 +165,7 @@ export class NodeQueries {
     query: NodeQuestion,
     decode: (bytes: Uint8Array) => Decoded | undefined,
     timeoutMs: number,
-    done: (answer: Decoded | undefined) => void,
+    done: (response: Decoded | undefined) => void,
   ): void {
     this.#request(member, "status", encodeNodeQuestion(query), timeoutMs, (payload) =>
       done(payload && tryDecode(decode, payload)),

@@ -1,7 +1,7 @@
 import { tryDecode } from "@quorate/protocol";
-import { decodeNodeAnswer, mayFollowEffect, type NodeAnswer, type Result } from "@quorate/wire";
+import { decodeNodeResponse, mayFollowEffect, type NodeResponse, type Result } from "@quorate/wire";
 import { definite } from "../call/request-failure";
-import { AnswerParts, type AnswerPartsOptions } from "../call/answer-parts";
+import { PartFetcher, type PartFetcherOptions } from "../call/answer-parts";
 import type { RoutedCall } from "../call/routed-call";
 import type { BatchDependencies } from "./batch-sender";
 
@@ -9,9 +9,9 @@ import type { BatchDependencies } from "./batch-sender";
 const COPIED_BYTES_MAX = 32 * 1024;
 
 /** Decodes a node's response to a batch of `count` calls. `undefined`: it is invalid or has another number of results. */
-export function readableAnswer(payload: Uint8Array, count: number): NodeAnswer | undefined {
-  const answer = tryDecode(decodeNodeAnswer, payload);
-  return answer?.kind === "results" && answer.results.length !== count ? undefined : answer;
+export function decodeBatchResults(payload: Uint8Array, count: number): NodeResponse | undefined {
+  const response = tryDecode(decodeNodeResponse, payload);
+  return response?.kind === "results" && response.results.length !== count ? undefined : response;
 }
 
 /**
@@ -23,7 +23,7 @@ export function readableAnswer(payload: Uint8Array, count: number): NodeAnswer |
 export function settleFromResult(
   call: RoutedCall,
   result: Result,
-  source: Omit<AnswerPartsOptions, "id">,
+  source: Omit<PartFetcherOptions, "id">,
   { transport, subjects, clock }: BatchDependencies,
   isImmutable = false,
 ): void {
@@ -31,7 +31,7 @@ export function settleFromResult(
   if (result.ok && result.large !== undefined)
     call.succeedInParts(
       result.bytes,
-      new AnswerParts({ ...source, id: result.large }, transport, subjects, clock),
+      new PartFetcher({ ...source, id: result.large }, transport, subjects, clock),
     );
   else if (result.ok)
     call.succeed(result.bytes, result.next, isImmutable && result.bytes.length > COPIED_BYTES_MAX);

@@ -48,7 +48,7 @@ import type { WriteCall } from "../call/routed-call";
 import type { CallQueueOptions } from "./call-queue";
 import type { LeaderTracker } from "./leader-tracker";
 import type { LeaderAt, MemberId } from "./leader-view";
-import { readableAnswer, settleFromResult } from "./node-result";
+import { decodeBatchResults, settleFromResult } from "./node-result";
 import type { TimeoutCause } from "./timeout-cause";
 import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sender";
 import { markOvertaken } from "./write-order";
@@ -269,19 +269,19 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   }
 
   #settle(batch: Batch, payload: Uint8Array): void {
-    const answer = readableAnswer(payload, batch.calls.length);
+    const response = decodeBatchResults(payload, batch.calls.length);
     // The leader answered, so it may have carried out the batch.
-    if (answer === undefined) return this.#failUnknown(batch, undefined);
-    if (answer.kind === "refused") return this.#refused(batch, answer.refusal);
-    invariant(answer.results.length === batch.calls.length, "each write gets its own result");
+    if (response === undefined) return this.#failUnknown(batch, undefined);
+    if (response.kind === "refused") return this.#refused(batch, response.refusal);
+    invariant(response.results.length === batch.calls.length, "each write gets its own result");
     this.#backOff.reset();
     this.#lastCompletedSentAt = Math.max(this.#lastCompletedSentAt, batch.sentAt);
     this.#markEarlierWrites(batch);
-    this.learn(batch, answer.results);
-    this.dependencies.newest.noteAll(answer.results);
+    this.learn(batch, response.results);
+    this.dependencies.newest.noteAll(response.results);
     // If the rest of a large response is lost, the write took effect, but the caller can't know that.
     const source = { member: batch.leader.member, lost: unknownOutcome("timeout-connection-lost") };
-    answer.results.forEach((result, index) => {
+    response.results.forEach((result, index) => {
       const call = batch.calls[index]!;
       if (call.kind === "compact" && result.ok) this.dependencies.newest.noteCompaction(call.bytes);
       settleFromResult(call, result, source, this.dependencies);

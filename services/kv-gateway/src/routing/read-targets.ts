@@ -65,7 +65,7 @@ export class ReadTargets implements Targets {
     this.#avoidedUntil.set(member, this.clock.now() + this.options.avoidMs);
   }
 
-  answered(member: MemberId): void {
+  succeeded(member: MemberId): void {
     if (this.#avoidedUntil.size > 0) this.#avoidedUntil.delete(member);
   }
 
@@ -128,7 +128,7 @@ export class LeaderTarget implements Targets {
     } else if (failure.kind === "absent" && leader?.member === member) this.tracker.doubt(leader);
   }
 
-  answered(): void {
+  succeeded(): void {
     // Nothing to do: there is only one candidate.
   }
 }

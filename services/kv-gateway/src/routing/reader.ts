@@ -3,8 +3,8 @@ import type { RequestResult } from "@quorate/transport";
 import {
   encodeLeaseRequest,
   encodeReadRequest,
-  type AnswerAs,
-  type NodeAnswer,
+  type RespondAs,
+  type NodeResponse,
   type NodeOperation,
   type ReadRequest,
   type Refusal,
@@ -14,19 +14,19 @@ import { definite, type RequestFailure } from "../call/request-failure";
 import type { LeaseQueryCall, RoutedCall, ReadCall } from "../call/routed-call";
 import type { CallQueueOptions } from "./call-queue";
 import type { MemberId } from "./leader-view";
-import { readableAnswer, settleFromResult } from "./node-result";
+import { decodeBatchResults, settleFromResult } from "./node-result";
 import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sender";
 
 /** A kind of request to nodes: its subject and its encoding. */
 export interface NodeRequestType<C extends RoutedCall> {
   readonly operation: NodeOperation;
-  readonly encode: (calls: readonly C[], headerMemberId: AnswerAs) => Uint8Array;
+  readonly encode: (calls: readonly C[], headerMemberId: RespondAs) => Uint8Array;
 }
 
 /** Encodes a batch of reads. Only a call that is alone in its batch gets a large response, because other calls would wait for it. */
 function encodeRead(
   reads: readonly ReadCall[],
-  headerMemberId: AnswerAs,
+  headerMemberId: RespondAs,
   serializable: boolean,
   length?: ReadRequest["length"],
 ): Uint8Array {
@@ -77,7 +77,7 @@ export interface Targets {
    */
   choose(tried: ReadonlySet<MemberId>, isOnlyBatch: boolean): MemberId | undefined;
   failed(member: MemberId, failure: MemberFailure): void;
-  answered(member: MemberId): void;
+  succeeded(member: MemberId): void;
 }
 
 export interface ReaderOptions<C extends RoutedCall = ReadCall> {
@@ -185,22 +185,22 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
     if (!this.inFlight.has(batch)) return; // another attempt has finished it, or the reader was closed
     const { attemptMsMax } = this.options;
     const { targets } = this.dependencies;
-    const answer = result.kind === "answer" ? readableAnswer(result.payload, batch.calls.length) : undefined;
-    if (answer?.kind === "results") {
-      this.#adaptBatchSize(answer.results);
-      this.learn(batch, answer.results);
-      targets.answered(member);
+    const response = result.kind === "answer" ? decodeBatchResults(result.payload, batch.calls.length) : undefined;
+    if (response?.kind === "results") {
+      this.#adaptBatchSize(response.results);
+      this.learn(batch, response.results);
+      targets.succeeded(member);
       const isImmutable = result.kind === "answer" && result.isLasting === true;
       if (result.kind === "answer" && batch.calls.length > 1) keepMemory(result.payload);
       const areRevisionsHidden = batch.calls.every((call) => call.isUnseen);
-      this.dependencies.newest.noteAll(answer.results, areRevisionsHidden);
+      this.dependencies.newest.noteAll(response.results, areRevisionsHidden);
       const source = { member, lost: definite("timeout-connection-lost") };
-      answer.results.forEach((outcome, index) =>
+      response.results.forEach((outcome, index) =>
         settleFromResult(batch.calls[index]!, outcome, source, this.dependencies, isImmutable),
       );
       return this.#finish(batch);
     }
-    if (answer?.refusal.reason === "malformed") {
+    if (response?.refusal.reason === "malformed") {
       const failure = definite("internal", "a member could not read the request");
       for (const call of batch.calls) call.fail(failure);
       return this.#finish(batch);
@@ -211,7 +211,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
     }
     // If the request wasn't sent, the member isn't to blame.
     if (result.kind !== "not-sent") {
-      targets.failed(member, toMemberFailure(result, answer));
+      targets.failed(member, toMemberFailure(result, response));
       batch.tried.add(member);
     }
     this.#attemptLater(batch);
@@ -238,8 +238,8 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
   }
 }
 
-function toMemberFailure(result: RequestResult, answer: NodeAnswer | undefined): MemberFailure {
-  if (answer?.kind === "refused") return { kind: "refused", refusal: answer.refusal };
+function toMemberFailure(result: RequestResult, response: NodeResponse | undefined): MemberFailure {
+  if (response?.kind === "refused") return { kind: "refused", refusal: response.refusal };
   return { kind: result.kind === "no-responders" ? "absent" : "silent" };
 }
 

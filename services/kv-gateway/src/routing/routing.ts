@@ -2,7 +2,7 @@ import type { Clock, Scheduler } from "@quorate/base";
 import type { MemoryPressure } from "@quorate/memory";
 import type { Tracer } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
-import type { AnswerAs, Subjects } from "@quorate/wire";
+import type { RespondAs, Subjects } from "@quorate/wire";
 import type { LeaseQueryCall, RoutedCall } from "../call/routed-call";
 import { LeaderContact } from "./leader-contact";
 import { LeaderRequests } from "./leader-requests";
@@ -176,7 +176,7 @@ export class Routing {
   }
 
   /** Returns the member id for all response headers. Clients expect one id from one endpoint, whichever member responds. */
-  readonly answerAs = (): AnswerAs => this.directory.homeMember ?? this.tracker.leader?.member;
+  readonly answerAs = (): RespondAs => this.directory.homeMember ?? this.tracker.leader?.member;
 
   /** True if no call is running. */
   get idle(): boolean {

@@ -1,6 +1,6 @@
 import type { Clock, Instant } from "@quorate/base";
 import type { MemberId } from "./leader-view";
-import { NODE_ANSWER_MS, type NodeQueries } from "./node-queries";
+import { NODE_TIMEOUT_MS, type NodeQueries } from "./node-queries";
 
 /**
  * The members that may hang. A member gets on this list when it leaves a read unanswered or loses its leadership. It stays there until it
@@ -22,13 +22,13 @@ export class SilentMembers {
   /** Whether the member is unresponsive. If so, it is also probed again when that is due. */
   has(member: MemberId): boolean {
     const probedAt = this.#probedAt.get(member);
-    if (probedAt !== undefined && this.clock.now() - probedAt >= NODE_ANSWER_MS) this.#probe(member);
+    if (probedAt !== undefined && this.clock.now() - probedAt >= NODE_TIMEOUT_MS) this.#probe(member);
     return probedAt !== undefined;
   }
 
   #probe(member: MemberId): void {
     this.#probedAt.set(member, this.clock.now());
-    this.queries.status(member, NODE_ANSWER_MS, (status) => {
+    this.queries.status(member, NODE_TIMEOUT_MS, (status) => {
       if (status !== undefined) this.#probedAt.delete(member);
     });
   }

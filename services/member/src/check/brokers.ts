@@ -11,7 +11,7 @@ import {
 } from "@quorate/transport-nats";
 import { brokerUserOptions, Subjects, type BrokerRole } from "@quorate/wire";
 import type { CheckPlan } from "./check-plan";
-import { ANSWER_MS } from "./finding";
+import { RESPONSE_TIMEOUT_MS } from "./finding";
 import { oldProgramAdvice } from "./versions";
 
 /** The largest message is a part of a fragmented one. It has 512 KiB and its headers. */
@@ -64,7 +64,7 @@ export async function checkBrokerLogin({
 async function checkBroker(url: string, tls: BrokerTlsSettings | undefined): Promise<Finding> {
   const subject = `broker ${hideCredentials(url)}`;
   try {
-    const { version, cluster, payloadBytesMax, isLameDuck, others } = await askBroker(url, ANSWER_MS, tls);
+    const { version, cluster, payloadBytesMax, isLameDuck, others } = await askBroker(url, RESPONSE_TIMEOUT_MS, tls);
     if (payloadBytesMax < PAYLOAD_BYTES_MIN)
       return failure(subject, {
         text: `it accepts messages of up to ${payloadBytesMax} bytes, and ${PAYLOAD_BYTES_MIN} are needed`,
@@ -87,7 +87,7 @@ async function checkBroker(url: string, tls: BrokerTlsSettings | undefined): Pro
         remedy: "Raise max_connections in its configuration, or close other connections.",
       });
     return failure(subject, {
-      text: `no answer within ${ANSWER_MS / 1000} s (${messageOf(cause)})`,
+      text: `no answer within ${RESPONSE_TIMEOUT_MS / 1000} s (${messageOf(cause)})`,
       remedy: "Start it first, or correct --nats-url.",
     });
   }

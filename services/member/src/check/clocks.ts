@@ -1,5 +1,5 @@
 import { failure, ok, warning, type Finding } from "@quorate/options";
-import { ANSWER_MS } from "./finding";
+import { RESPONSE_TIMEOUT_MS } from "./finding";
 
 /** Smaller differences can't be measured well, because HTTP dates have whole seconds. */
 const OFFSET_MS_MAX = 2000;
@@ -18,7 +18,7 @@ async function checkClock(url: string): Promise<Finding> {
   const subject = `clock of ${url}`;
   try {
     const from = Date.now();
-    const { headers } = await fetch(`${url}/version`, { signal: AbortSignal.timeout(ANSWER_MS) });
+    const { headers } = await fetch(`${url}/version`, { signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS) });
     const until = Date.now();
     const date = Date.parse(headers.get("date") ?? "");
     if (Number.isNaN(date))

@@ -1,7 +1,7 @@
 import { brokerCountAdvice, ok, voterCountAdvice, warning, type Finding } from "@quorate/options";
 import { independentBrokers } from "@quorate/transport-nats";
 import type { CheckPlan } from "./check-plan";
-import { ANSWER_MS } from "./finding";
+import { RESPONSE_TIMEOUT_MS } from "./finding";
 
 /** Checks the numbers of voters and brokers, which decide how many failures the cluster survives. */
 export async function checkClusterShape(
@@ -11,7 +11,7 @@ export async function checkClusterShape(
   const { voters, brokers, startsBroker } = plan;
   if (voters === undefined) return [];
   const members = voterCountAdvice(voters, plan.witness !== undefined);
-  const independent = startsBroker ? voters : await independentBrokers(brokers, ANSWER_MS, plan.brokerLogin);
+  const independent = startsBroker ? voters : await independentBrokers(brokers, RESPONSE_TIMEOUT_MS, plan.brokerLogin);
   const single = independent === undefined ? undefined : brokerCountAdvice(voters, independent);
   return [
     members === undefined

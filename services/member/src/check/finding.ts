@@ -2,7 +2,7 @@ import { failure, type Finding } from "@quorate/options";
 import type { TlsFilesError } from "@quorate/tls";
 
 /** How long a check waits for another process, in milliseconds. */
-export const ANSWER_MS = 2000;
+export const RESPONSE_TIMEOUT_MS = 2000;
 
 /** The start ends with the same message. */
 export function filesFinding({ flag = "certificates", message }: TlsFilesError): Finding {

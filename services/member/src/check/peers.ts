@@ -2,7 +2,7 @@ import { messageOf } from "@quorate/base";
 import { Greetings, reasonInFiles, reasonForRelay, type PeerOptions } from "@quorate/broker";
 import { ok, warning, type Finding } from "@quorate/options";
 import { TlsFilesError } from "@quorate/tls";
-import { filesFinding, ANSWER_MS } from "./finding";
+import { filesFinding, RESPONSE_TIMEOUT_MS } from "./finding";
 
 export interface PlannedPeers {
   /** Peer URLs of the other members. */
@@ -31,7 +31,7 @@ export async function checkPeers({ urls, options }: PlannedPeers): Promise<Findi
   const fileFindings = checkPeerFiles({ urls, options });
   if (fileFindings.length > 0) return fileFindings;
   const serverInfoReader = new Greetings(options, urls);
-  const results = await Promise.all(urls.map((url) => serverInfoReader.of(url, ANSWER_MS)));
+  const results = await Promise.all(urls.map((url) => serverInfoReader.of(url, RESPONSE_TIMEOUT_MS)));
   const problems = results.map((result) => ("server" in result ? undefined : result));
   const isUnreachable = (problem: NodeJS.ErrnoException | undefined): boolean => UNREACHABLE_CODES.has(problem?.code ?? "");
   if (urls.length > 0 && problems.every(isUnreachable))

@@ -1,19 +1,19 @@
 import { QuorateClient, type Member } from "@quorate/client";
 import { askBroker } from "@quorate/transport-nats";
 import type { CheckPlan } from "./check-plan";
-import { ANSWER_MS } from "./finding";
+import { RESPONSE_TIMEOUT_MS } from "./finding";
 
 /** Returns the members of the process's cluster; an empty list if the cluster doesn't run or doesn't answer. */
 export async function runningMembers({ cluster }: Pick<CheckPlan, "cluster">): Promise<readonly Member[]> {
-  const answers = await Promise.allSettled(cluster.natsUrl.map((url) => askBroker(url, ANSWER_MS)));
-  const servers = cluster.natsUrl.filter((_, index) => answers[index]!.status === "fulfilled");
+  const responses = await Promise.allSettled(cluster.natsUrl.map((url) => askBroker(url, RESPONSE_TIMEOUT_MS)));
+  const servers = cluster.natsUrl.filter((_, index) => responses[index]!.status === "fulfilled");
   if (servers.length === 0) return [];
   try {
     await using client = await QuorateClient.connect({
       servers,
       cluster: cluster.name,
       name: "quorate check",
-      timeoutMs: ANSWER_MS,
+      timeoutMs: RESPONSE_TIMEOUT_MS,
     });
     return await client.members();
   } catch {

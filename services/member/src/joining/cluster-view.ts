@@ -4,10 +4,10 @@ import type { MemberList, MemberReport } from "@quorate/lifecycle";
 import type { ClusterName } from "@quorate/protocol";
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import { askForReports, askForStatus } from "@quorate/raft-node";
-import { answerTo, type Transport } from "@quorate/transport";
+import { requestOnce, type Transport } from "@quorate/transport";
 import {
   decodeLeaderNotice,
-  decodeNodeAnswer,
+  decodeNodeResponse,
   encodeReadRequest,
   Subjects,
   type NodeStatus,
@@ -54,11 +54,11 @@ export class ClusterView {
     // A read without keys confirms that it still leads.
     const emptyRead = encodeReadRequest({ reads: [], serializable: false });
     const confirmation = await this.#request(this.#subjects.node(leader, "read"), emptyRead);
-    if (confirmation === undefined || decodeNodeAnswer(confirmation).kind !== "results") return undefined;
+    if (confirmation === undefined || decodeNodeResponse(confirmation).kind !== "results") return undefined;
     return askForStatus(leader, { transport: this.transport, subjects: this.#subjects });
   }
 
   #request(subject: string, request: Uint8Array = EMPTY_BYTES): Promise<Uint8Array | undefined> {
-    return answerTo(this.transport, subject, request, TIMEOUT_MS);
+    return requestOnce(this.transport, subject, request, TIMEOUT_MS);
   }
 }

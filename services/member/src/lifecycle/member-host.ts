@@ -5,7 +5,7 @@ import { Callers, Greetings } from "@quorate/broker";
 import {
   NO_RECORD,
   retirementIn,
-  type Answers,
+  type QueryResponses,
   type Drawn,
   type Flags,
   type Folder,
@@ -100,7 +100,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   /** A broker connection with the role `client`, for requests to the gateways of other members. */
   #client: Transport | undefined;
   /** The last measurement of this member's data, and the connection on which it is reported while they are retired. */
-  #ownData: Answers["ownData"] | undefined;
+  #ownData: QueryResponses["ownData"] | undefined;
   #retiredDataTransport: Transport | undefined;
 
   constructor(
@@ -153,15 +153,15 @@ export class MemberHost extends NodeHost implements WatchedHost {
     return { ...super.draw(), clusterId: { renamed: drawClusterId(false), separated: drawClusterId(true) } };
   }
 
-  override async ask(question: Question): Promise<Partial<Answers>> {
+  override async ask(question: Question): Promise<Partial<QueryResponses>> {
     if (question.about === "members")
       return { members: (await (await this.#memberListClient()).confirmed()) ?? "unconfirmed" };
     if (question.about === "callers") return { callers: this.callers(), sideReports: this.#sideReports() };
     if (question.about === "notices") await this.#serveRetiredData();
     if (question.about !== "greetings") {
-      const answers = await super.ask(question);
-      this.#ownData = answers.ownData ?? this.#ownData;
-      return answers;
+      const responses = await super.ask(question);
+      this.#ownData = responses.ownData ?? this.#ownData;
+      return responses;
     }
     const { urls, purpose, waitsFor } = question;
     if (purpose === "check") return { greetings: await this.#serverInfoProber.lately(urls) };
@@ -180,7 +180,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     return (await super.hasOrder()) || (await hasOrderSoon(this.#root));
   }
 
-  callers(): Answers["callers"] {
+  callers(): QueryResponses["callers"] {
     const names = [this.#callerListener?.cluster ?? "", ...(this.broker?.keptOut() ?? [])];
     return names
       .flatMap((name) => brokerNameOf(name) ?? [])
@@ -190,7 +190,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   async hearBrokers(
     peerUrls: readonly string[],
     connected: readonly string[] = [],
-  ): Promise<Pick<Answers, "greetings" | "callers" | "sideReports">> {
+  ): Promise<Pick<QueryResponses, "greetings" | "callers" | "sideReports">> {
     const urls = this.broker === undefined ? [] : [...peerUrls, ...this.#flags.givenPeers];
     return {
       greetings: await this.#serverInfoProber.watch(urls, connected, this.network?.brokerCluster),

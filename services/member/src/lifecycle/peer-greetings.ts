@@ -1,13 +1,13 @@
 import { lookup } from "node:dns/promises";
 import { messageOf, startTimer, systemClock, type Clock } from "@quorate/base";
 import { Greetings, type PeerOptions } from "@quorate/broker";
-import type { Answers, Greeting, GreetingPurpose, NoGreeting } from "@quorate/lifecycle";
+import type { QueryResponses, Greeting, GreetingPurpose, NoGreeting } from "@quorate/lifecycle";
 import { parseListenUrl, socketPathOf } from "@quorate/options";
 import { isUsableUrl } from "../broker/peer-keeper";
 import { brokerNameOf, titleIn } from "../joining/broker-names";
 import { advertisedPeerUrls } from "../options/founder-check";
 
-type ProbeResults = Answers["greetings"];
+type ProbeResults = QueryResponses["greetings"];
 
 /** The timeout of a probe, by its purpose. A peer whose machine is off delays each start by the time for a check. */
 const PROBE_TIMEOUT_MS: Readonly<Record<GreetingPurpose, number>> = {

@@ -8,13 +8,13 @@ const OPTIONS = {
   advertisedPeerUrls: ["http://10.0.0.1:2380"],
 };
 
-function answering(...hosts: readonly string[]): DnsLookup {
+function responding(...hosts: readonly string[]): DnsLookup {
   return () => ({ targets: [[], hosts.map((host) => ({ host, port: 2380 }))], addresses: ADDRESSES });
 }
 
 describe("foundersOfDns", () => {
   it("names this member by its address, and the others by theirs", () => {
-    expect(foundersOfDns(OPTIONS, answering("b.example.com", "a.example.com"))).toBe(
+    expect(foundersOfDns(OPTIONS, responding("b.example.com", "a.example.com"))).toBe(
       "b.example.com:2380=http://b.example.com:2380,infra0=http://a.example.com:2380",
     );
   });
@@ -35,7 +35,7 @@ describe("foundersOfDns", () => {
   });
 
   it("fails without records, and without one for this member", () => {
-    expect(() => foundersOfDns(OPTIONS, answering())).toThrow("there are no SRV records");
-    expect(() => foundersOfDns(OPTIONS, answering("b.example.com"))).toThrow("no SRV record leads to");
+    expect(() => foundersOfDns(OPTIONS, responding())).toThrow("there are no SRV records");
+    expect(() => foundersOfDns(OPTIONS, responding("b.example.com"))).toThrow("no SRV record leads to");
   });
 });

@@ -10,7 +10,7 @@ export interface DiscoveryOptions {
   readonly advertisedPeerUrls: readonly string[];
 }
 
-export interface DnsAnswers {
+export interface DnsResponses {
   /** For each service, where its SRV records point. */
   readonly targets: readonly (readonly { readonly host: string; readonly port: number }[])[];
   /** IP addresses of all hosts. */
@@ -18,7 +18,7 @@ export interface DnsAnswers {
 }
 
 /** @param services Names with SRV records. @param hosts Further hosts whose addresses are needed. */
-export type DnsLookup = (services: readonly string[], hosts: readonly string[]) => DnsAnswers;
+export type DnsLookup = (services: readonly string[], hosts: readonly string[]) => DnsResponses;
 
 /**
  * Finds the initial members by SRV records, as etcd does with `--discovery-srv`. This member is the one whose address is that of its
@@ -62,7 +62,7 @@ function hostAndPort(url: string): { readonly host: string; readonly port: numbe
 const DNS_TIMEOUT_MS = 15_000;
 
 /** Queries DNS in a child process, because options are read synchronously. */
-function queryDns(services: readonly string[], hosts: readonly string[]): DnsAnswers {
+function queryDns(services: readonly string[], hosts: readonly string[]): DnsResponses {
   const script = `
     const dns = require("node:dns").promises;
     const [services, hosts] = JSON.parse(process.argv[1]);
@@ -86,7 +86,7 @@ function queryDns(services: readonly string[], hosts: readonly string[]): DnsAns
     encoding: "utf8",
     timeout: DNS_TIMEOUT_MS,
   });
-  return stdout === "" ? { targets: [], addresses: {} } : (JSON.parse(stdout) as DnsAnswers);
+  return stdout === "" ? { targets: [], addresses: {} } : (JSON.parse(stdout) as DnsResponses);
 }
 
 function discoveryError(domain: string, why: string): ConfigurationError {

@@ -1,7 +1,7 @@
 import { jsonWithIds } from "@quorate/storage";
 import * as fc from "fast-check";
 import {
-  answerBallot,
+  handleBallotRequest,
   choiceFor,
   FRESH_ACCEPTOR,
   missingVoters,
@@ -112,7 +112,7 @@ describe("the source of a cluster that etcd has left", () => {
             const agreeing: Report[] = [];
             for (const [at, member] of members.entries()) {
               if (!hears(phase, at)) continue;
-              const { acceptor, agrees } = answerBallot(member.acceptor, question);
+              const { acceptor, agrees } = handleBallotRequest(member.acceptor, question);
               members[at] = { ...member, acceptor };
               // The response may be lost, too.
               if (agrees && (at === proposer || reached[0]![at]!)) agreeing.push(members[at]);

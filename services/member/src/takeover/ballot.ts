@@ -74,7 +74,7 @@ export type BallotQuestion =
  *
  * @returns The new state of the acceptor, and whether it agrees. The state is the same object if nothing has changed.
  */
-export function answerBallot(
+export function handleBallotRequest(
   acceptor: Acceptor,
   request: BallotQuestion,
 ): { readonly acceptor: Acceptor; readonly agrees: boolean } {

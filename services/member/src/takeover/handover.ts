@@ -57,8 +57,8 @@ export class Handovers implements AsyncDisposable {
     private readonly ids: { readonly memberId: bigint; readonly clusterId: bigint },
     private readonly dependencies: HandoverDependencies,
   ) {
-    serveFounding(dependencies, ids.memberId, ["handover", HANDOVER_REQUEST], (request, answer) =>
-      answer(this.#handleRequest(request)),
+    serveFounding(dependencies, ids.memberId, ["handover", HANDOVER_REQUEST], (request, respond) =>
+      respond(this.#handleRequest(request)),
     );
   }
 
@@ -73,17 +73,17 @@ export class Handovers implements AsyncDisposable {
    * @returns `undefined` if the member doesn't answer: it is down, has restarted, or has joined by a snapshot.
    */
   async hasOffer(member: bigint): Promise<boolean | undefined> {
-    const answer = await this.#request(member, {}, POLL_TIMEOUT_MS);
-    return answer && answer.head.handover === "ready";
+    const response = await this.#request(member, {}, POLL_TIMEOUT_MS);
+    return response && response.head.handover === "ready";
   }
 
   /** @param after The last entry whose effects this member has. @returns Why there is none, as a text. */
   async fetch(source: bigint, after: number): Promise<Handover | string> {
-    const answer = await this.#request(source, { after }, FETCH_TIMEOUT_MS);
-    if (answer === undefined) return "the member with the newest data doesn't answer";
-    const { handover, hash, directories = [], columns = [], terms = [] } = answer.head;
+    const response = await this.#request(source, { after }, FETCH_TIMEOUT_MS);
+    if (response === undefined) return "the member with the newest data doesn't answer";
+    const { handover, hash, directories = [], columns = [], terms = [] } = response.head;
     if (handover !== "given") return "its etcd was too far behind the newest one";
-    const { parts } = answer;
+    const { parts } = response;
     return {
       hash: hash!,
       directories: new Map(directories.map(([id, directory]) => [parseHexId(id), directory])),

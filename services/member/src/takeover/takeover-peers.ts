@@ -8,7 +8,7 @@ import type { BallotQuestion, Report } from "./ballot";
 import { decodeBallotQuestion, encodeBallotQuestion, REPORT, reportFields } from "./ballot-text";
 
 /** The response of another member. */
-export type PeerAnswer =
+export type PeerResponse =
   /** The member is also taking over data of etcd. */
   | { readonly kind: "report"; readonly report: Report; readonly agrees: boolean }
   /** The member is already running, so the choice was made. If it is the source, `directories` are those of the choice. */
@@ -25,7 +25,7 @@ export interface TakeoverPeersOptions {
   readonly self: bigint;
   readonly clusterId: bigint;
   /** Handles a request. What it has promised must be on disk when it returns. */
-  readonly answer: (request: BallotQuestion) => { readonly report: Report; readonly agrees: boolean };
+  readonly handleRequest: (request: BallotQuestion) => { readonly report: Report; readonly agrees: boolean };
 }
 
 const PEER_RESPONSE = z.object({
@@ -47,11 +47,11 @@ export class TakeoverPeers implements Disposable {
     private readonly options: TakeoverPeersOptions,
     private readonly dependencies: { readonly transport: Transport; readonly subjects: Subjects },
   ) {
-    const { self, clusterId, answer } = options;
+    const { self, clusterId, handleRequest: respond } = options;
     // Each initial member gets a response, also one that asks for no ballot.
     const read = (payload: Uint8Array) => ({ question: decodeBallotQuestion(payload, clusterId) });
     this.#subscription = serveFounding(dependencies, self, ["founders", read], ({ question }, reply) => {
-      const { report, agrees } = answer(question ?? { kind: "report" });
+      const { report, agrees } = respond(question ?? { kind: "report" });
       const copy = {
         clusterId: hexId(clusterId),
         revision: 0,
@@ -69,19 +69,19 @@ export class TakeoverPeers implements Disposable {
   }
 
   /** Sends a request to all members at once, and waits for half a second at most. */
-  ask(members: readonly bigint[], request: BallotQuestion): Promise<ReadonlyMap<bigint, PeerAnswer>> {
+  ask(members: readonly bigint[], request: BallotQuestion): Promise<ReadonlyMap<bigint, PeerResponse>> {
     const pending = members.map(async (id) => [id, await this.#requestFrom(id, request)] as const);
-    return Promise.all(pending).then((answers) => new Map(answers));
+    return Promise.all(pending).then((responses) => new Map(responses));
   }
 
-  async #requestFrom(id: bigint, request: BallotQuestion): Promise<PeerAnswer> {
+  async #requestFrom(id: bigint, request: BallotQuestion): Promise<PeerResponse> {
     const { self, clusterId } = this.options;
     const payload = encodeBallotQuestion(self, clusterId, request);
-    const answer = await askFounding(this.dependencies, id, payload, PEER_RESPONSE, RESPONSE_TIMEOUT_MS);
-    if (answer === undefined) return { kind: "none" };
-    const { state, takeover, copy, directories } = answer;
+    const response = await askFounding(this.dependencies, id, payload, PEER_RESPONSE, RESPONSE_TIMEOUT_MS);
+    if (response === undefined) return { kind: "none" };
+    const { state, takeover, copy, directories } = response;
     if (state === "empty") return { kind: "empty" };
     if (takeover !== undefined) return { kind: "report", ...takeover };
-    return { kind: "running", clusterId: copy?.clusterId ?? answer.clusterId, directories };
+    return { kind: "running", clusterId: copy?.clusterId ?? response.clusterId, directories };
   }
 }

@@ -8,7 +8,7 @@ import type { Subjects } from "@quorate/wire";
 import type { ClusterView } from "../joining/cluster-view";
 import { OtherNameError } from "../joining/shared-name";
 import {
-  answerBallot,
+  handleBallotRequest,
   areRestoredApart,
   missingVoters,
   proposeSource,
@@ -21,7 +21,7 @@ import type { EtcdFolder } from "./etcd-folder";
 import { nameOf } from "./etcd-members";
 import { Handovers, type HandoverDependencies, type Offered } from "./handover";
 import { isUnusedRestore } from "./restored-folder";
-import { TakeoverPeers, type PeerAnswer } from "./takeover-peers";
+import { TakeoverPeers, type PeerResponse } from "./takeover-peers";
 import { beginTakeover, readTakeover, writeTakeover, type TakeoverRecord } from "./takeover-record";
 
 export interface TakeoverOptions {
@@ -66,7 +66,7 @@ interface FollowerContext {
   readonly conversion: Conversion;
   readonly handovers: Handovers;
 }
-type ResponsesByMember = ReadonlyMap<bigint, PeerAnswer>;
+type ResponsesByMember = ReadonlyMap<bigint, PeerResponse>;
 
 /** Clients wait meanwhile, so the members ask each other often. */
 const PAUSE_MS = 40;
@@ -130,14 +130,14 @@ export class Takeover {
     ]);
     const handovers = stack.use(new Handovers({ memberId, clusterId }, asNode));
     using peers = new TakeoverPeers(
-      { self: memberId, clusterId, answer: (question) => this.#handleRequest(question) },
+      { self: memberId, clusterId, handleRequest: (question) => this.#handleRequest(question) },
       connection,
     );
     for (;;) {
-      const answers = await peers.ask(others, { kind: "report" });
-      if (await this.#mayJoin(answers, connection))
+      const responses = await peers.ask(others, { kind: "report" });
+      if (await this.#mayJoin(responses, connection))
         return await this.#follow(await this.#findServingSource(others, peers, handovers), { conversion, handovers });
-      if (this.#choice === undefined) await this.#choose(answers, (question) => peers.ask(others, question));
+      if (this.#choice === undefined) await this.#choose(responses, (question) => peers.ask(others, question));
       const choice = this.#choice;
       if (choice?.source === memberId) {
         handovers.offer(await this.#runAsSource(conversion));
@@ -149,7 +149,7 @@ export class Takeover {
       const tookPart = choice?.directories.get(memberId) === this.#directoryId;
       if (tookPart && (await handovers.hasOffer(choice.source)))
         return await this.#follow(choice.source, { conversion, handovers });
-      this.#logWaiting(answers);
+      this.#logWaiting(responses);
       await pause(PAUSE_MS, clock);
     }
   }
@@ -172,7 +172,7 @@ export class Takeover {
   }
 
   #handleRequest(request: BallotQuestion): { readonly report: Report; readonly agrees: boolean } {
-    const { acceptor, agrees } = answerBallot(this.#record.acceptor, request);
+    const { acceptor, agrees } = handleBallotRequest(this.#record.acceptor, request);
     this.#saveRecord({ ...this.#record, acceptor });
     return { report: this.#report, agrees };
   }
@@ -190,12 +190,12 @@ export class Takeover {
   }
 
   /** Learns the choice from another member, or proposes one. */
-  async #choose(answers: ResponsesByMember, broadcast: (question: BallotQuestion) => Promise<ResponsesByMember>): Promise<void> {
-    const reports = [this.#report, ...reportsIn(answers)];
+  async #choose(responses: ResponsesByMember, broadcast: (question: BallotQuestion) => Promise<ResponsesByMember>): Promise<void> {
+    const reports = [this.#report, ...reportsIn(responses)];
     if (areRestoredApart(reports)) return;
     const { memberId: source } = this.#folder;
     // If all others are empty, nobody else can be chosen. And a restore has no writes that only a majority would have.
-    if (this.#restoredRevision !== undefined && answers.values().every(({ kind }) => kind === "empty"))
+    if (this.#restoredRevision !== undefined && responses.values().every(({ kind }) => kind === "empty"))
       return this.#saveChoice({ source, directories: new Map([[source, this.#directoryId]]) });
     const chosen = reports.find(({ acceptor }) => acceptor.chosen !== undefined)?.acceptor.chosen;
     if (chosen !== undefined) return this.#saveChoice(chosen);
@@ -210,10 +210,10 @@ export class Takeover {
    * Whether this member may begin without data. The source must run, because nobody else has the state. And this member must never have
    * run: an empty member that has forgotten its votes and entries could make the cluster lose writes.
    */
-  async #mayJoin(answers: ResponsesByMember, { cluster }: Connection): Promise<boolean> {
+  async #mayJoin(responses: ResponsesByMember, { cluster }: Connection): Promise<boolean> {
     const { memberId, clusterId } = this.#folder;
-    const running = [...answers].flatMap(([id, answer]) =>
-      answer.kind === "running" ? [{ id, ...answer }] : [],
+    const running = [...responses].flatMap(([id, response]) =>
+      response.kind === "running" ? [{ id, ...response }] : [],
     );
     const foreignMember = running.find((other) => other.clusterId !== undefined && other.clusterId !== clusterId);
     if (foreignMember !== undefined)
@@ -272,13 +272,13 @@ export class Takeover {
     const candidates = this.#choice === undefined ? others : [this.#choice.source];
     let failedAttempts = 0;
     for (const endAt = clock.now() + HANDOVER_WAIT_MS; ; await pause(HANDOVER_POLL_MS, clock)) {
-      const answers = [...(await peers.ask(candidates, { kind: "report" })).values()];
+      const responses = [...(await peers.ask(candidates, { kind: "report" })).values()];
       const readyChecks = candidates.map(async (id) =>
         (await handovers.hasOffer(id)) ? id : Promise.reject(new Error()),
       );
       const source = await Promise.any(readyChecks).catch(() => undefined);
       if (source !== undefined || clock.now() >= endAt) return source;
-      if (answers.some(({ kind }) => kind === "none")) continue;
+      if (responses.some(({ kind }) => kind === "none")) continue;
       failedAttempts += 1;
       if (failedAttempts >= HANDOVER_ATTEMPTS) return undefined;
     }
@@ -367,9 +367,9 @@ export class Takeover {
     );
   }
 
-  #logWaiting(answers: ResponsesByMember): void {
+  #logWaiting(responses: ResponsesByMember): void {
     const { clock, logger } = this.dependencies;
-    const text = this.#waitingFor(answers);
+    const text = this.#waitingFor(responses);
     const now = clock.now();
     if (text !== this.#waiting.text) this.#waiting = { text, logAt: now + WAIT_LOG_DELAY_MS };
     if (now < this.#waiting.logAt) return;
@@ -377,14 +377,14 @@ export class Takeover {
     logger.warn(text);
   }
 
-  #waitingFor(answers: ResponsesByMember): string {
+  #waitingFor(responses: ResponsesByMember): string {
     const choice = this.#choice;
     if (choice !== undefined)
       return (
         `waiting for ${this.#nameOf(choice.source)}, which has the newest data of etcd: the others get the end of its log. If it is lost for good ` +
         `and no member serves as Quorate yet, move ${this.options.dataDir} away on all members, and start them again`
       );
-    const reports = [this.#report, ...reportsIn(answers)];
+    const reports = [this.#report, ...reportsIn(responses)];
     if (areRestoredApart(reports)) {
       const points = reports.flatMap(({ memberId, restoredRevision }) =>
         restoredRevision === undefined ? [] : `${this.#nameOf(memberId)} has revision ${restoredRevision}`,
@@ -392,7 +392,7 @@ export class Takeover {
       return `waiting: the members were restored from different snapshots. ${points.sort().join(", ")}. ${remedyText({ kind: "choose-restore" })}`;
     }
     const missing = missingVoters(reports).map((id) => {
-      const isEmpty = answers.get(id)?.kind === "empty";
+      const isEmpty = responses.get(id)?.kind === "empty";
       return this.#nameOf(id) + (isEmpty ? " (its disk is empty)" : "");
     });
     missing.sort();
@@ -410,8 +410,8 @@ export class Takeover {
   }
 }
 
-function reportsIn(answers: ResponsesByMember, onlyAgreeing = false): readonly Report[] {
-  return [...answers.values()].flatMap((answer) =>
-    answer.kind === "report" && (answer.agrees || !onlyAgreeing) ? [answer.report] : [],
+function reportsIn(responses: ResponsesByMember, onlyAgreeing = false): readonly Report[] {
+  return [...responses.values()].flatMap((response) =>
+    response.kind === "report" && (response.agrees || !onlyAgreeing) ? [response.report] : [],
   );
 }

@@ -15,7 +15,7 @@ const NO_MEMBER =
   "no member answers it. Start the members. If they have formed a new cluster, such as from a backup, restart all separate gateways and fan-outs.";
 
 /** Queries the cluster to find out why a call timed out, and returns the reason with advice. */
-export async function reasonForNoAnswer(connectionFlags: ConnectionFlags): Promise<string> {
+export async function diagnoseTimeout(connectionFlags: ConnectionFlags): Promise<string> {
   const flags = { ...connectionFlags, healthIsEnough: true, isOverviewOptional: true };
   const [leaderId, unresponsive] = await Promise.all([
     fetchLeaderId(flags).catch((error: unknown) =>

@@ -35,9 +35,9 @@ function fetchEncodedResponse<T>(flags: OutputFlags, call: Call<T>): Promise<Uin
   return withClient(flags, async (client, connection) => {
     const { transport } = connection;
     if (transport === undefined) throw usageError("-w protobuf needs --endpoints.");
-    let answer: Uint8Array = EMPTY_BYTES;
-    await call(client, { onHeader: () => void (answer = transport.lastAnswer) }, connection);
-    return answer;
+    let response: Uint8Array = EMPTY_BYTES;
+    await call(client, { onHeader: () => void (response = transport.lastResponse) }, connection);
+    return response;
   });
 }
 

@@ -21,7 +21,7 @@ export interface ControlRequest {
 /** Handles a control request. Returns the text to print, or throws if the request fails. */
 type Handler = (request: ControlRequest) => Promise<string>;
 
-export interface ControlAnswer {
+export interface ControlResponse {
   readonly ok: boolean;
   /** Text for the user. */
   readonly message: string;
@@ -81,7 +81,7 @@ export function isSupervisorRunning(path: string): Promise<boolean> {
  *
  * @throws {CommandError} No supervisor listens, or it closed the connection without a response.
  */
-export function requestSupervisor(path: string, request: ControlRequest): Promise<ControlAnswer> {
+export function requestSupervisor(path: string, request: ControlRequest): Promise<ControlResponse> {
   return new Promise((resolve, reject) => {
     const socket = connect(path, () => socket.write(`${JSON.stringify(request)}\n`));
     let text = "";
@@ -94,7 +94,7 @@ export function requestSupervisor(path: string, request: ControlRequest): Promis
     );
     socket.once("close", () => {
       try {
-        resolve(JSON.parse(text) as ControlAnswer);
+        resolve(JSON.parse(text) as ControlResponse);
       } catch (cause) {
         reject(new CommandError("The supervisor ended before it answered.", 1, { cause }));
       }
@@ -110,11 +110,11 @@ function serve(socket: Socket, handle: Handler): void {
     text += chunk;
     if (text.length > REQUEST_CHARACTERS_MAX) socket.destroy();
     if (!text.endsWith("\n")) return;
-    void handleRequestLine(text, handle).then((answer) => socket.end(`${JSON.stringify(answer)}\n`));
+    void handleRequestLine(text, handle).then((response) => socket.end(`${JSON.stringify(response)}\n`));
   });
 }
 
-async function handleRequestLine(text: string, handle: Handler): Promise<ControlAnswer> {
+async function handleRequestLine(text: string, handle: Handler): Promise<ControlResponse> {
   try {
     return { ok: true, message: await handle(JSON.parse(text) as ControlRequest) };
   } catch (error) {

@@ -145,13 +145,13 @@ async function controlCommand(dataDir: string, request: ControlRequest): Promise
       `No development cluster runs in ${dataDir}. Start one with \`${commandFor(dataDir, "dev")}\`, or give the --data-dir of the one that runs.`,
     );
   }
-  const answer = await withProgress(
+  const response = await withProgress(
     (seconds) => tellTerminal(`Still waiting for the supervisor after ${seconds} s ...`),
     requestSupervisor(path, request),
   );
-  if (answer.isRelayed === true) throw new RelayedError(answer.message);
-  if (!answer.ok) throw new CommandError(answer.message.split("\n"));
-  return answer.message;
+  if (response.isRelayed === true) throw new RelayedError(response.message);
+  if (!response.ok) throw new CommandError(response.message.split("\n"));
+  return response.message;
 }
 
 /**

@@ -61,7 +61,7 @@ export function endpointSettings(flags: EndpointFlags & { readonly endpoints: st
     dialTimeoutMs: durationMsOf("--dial-timeout", flags.dialTimeout ?? DIAL_TIMEOUT),
     bytesMax: {
       request: wholeNumber("--max-request-bytes", flags.maxRequestBytes || "0") || Infinity,
-      answer: wholeNumber("--max-recv-bytes", flags.maxRecvBytes || "0") || Infinity,
+      response: wholeNumber("--max-recv-bytes", flags.maxRecvBytes || "0") || Infinity,
     },
     tls: hasFiles || addresses.some(({ isTls }) => isTls) ? createDialer({ files, expects }) : undefined,
   };

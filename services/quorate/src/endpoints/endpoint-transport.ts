@@ -5,7 +5,7 @@ import { type CallOptions, type GrpcConnection, type GrpcStatus, GrpcCode } from
 import {
   decodeBatchRequest,
   encodeBatchResponse,
-  type BatchAnswer,
+  type BatchCallResult,
   failureWithText,
   grpcPathOf,
   batchOperation,
@@ -28,12 +28,12 @@ const FAILOVER_CODES: ReadonlySet<number> = new Set([GrpcCode.UNAVAILABLE, GrpcC
 const LEADER_NOT_NAMED =
   "none of --endpoints is the leader's: name all members, as `quorate members` lists them";
 
-type CallResult = BatchAnswer & { readonly wasNotSent?: boolean };
+type CallResult = BatchCallResult & { readonly wasNotSent?: boolean };
 
 /** A transport for the client library that sends its requests, which are addressed to NATS subjects, as gRPC calls to a client address. */
 export class EndpointTransport implements EndpointConnection {
   /** The encoded bytes of the last response, for `-w protobuf`. */
-  lastAnswer: Uint8Array = EMPTY_BYTES;
+  lastResponse: Uint8Array = EMPTY_BYTES;
 
   constructor(private readonly pool: EndpointPool) {}
 
@@ -104,7 +104,7 @@ export class EndpointTransport implements EndpointConnection {
   ): Promise<CallResult> {
     return new Promise((resolve) => {
       connection.call(path, request, options, (status, bytes) => {
-        this.lastAnswer = bytes ?? EMPTY_BYTES;
+        this.lastResponse = bytes ?? EMPTY_BYTES;
         resolve(toCallResult(status, bytes));
       });
     });
@@ -118,14 +118,14 @@ function toCallResult(
     name = failureWithText(message),
     details,
     wasNotSent = false,
-    wasAnswered = false,
+    gotResponse = false,
   }: GrpcStatus,
   bytes: Uint8Array | undefined,
 ): CallResult {
   // A stream that ends without a response is a success without content.
   if (code === 0) return { ok: true, bytes: bytes ?? EMPTY_BYTES };
   return {
-    ...failed(code, message, (UNKNOWN_OUTCOME_CODES.has(code) || wasAnswered) && !wasNotSent && name !== "no-leader"),
+    ...failed(code, message, (UNKNOWN_OUTCOME_CODES.has(code) || gotResponse) && !wasNotSent && name !== "no-leader"),
     name,
     details,
     wasNotSent,
@@ -136,12 +136,12 @@ function isNotLeader(result: CallResult): boolean {
   return !result.ok && result.name === "not-leader";
 }
 
-function failed(code: number, message: string, unknownOutcome: boolean): BatchAnswer & { ok: false } {
+function failed(code: number, message: string, unknownOutcome: boolean): BatchCallResult & { ok: false } {
   return { ok: false, code, message, unknownOutcome };
 }
 
 /** Converts a gRPC result to the form in which a gateway would send it through a broker. */
-function toRequestResult(result: BatchAnswer): RequestResult {
+function toRequestResult(result: BatchCallResult): RequestResult {
   if (result.ok) return { kind: "answer", payload: result.bytes, headers: undefined };
   return { kind: "answer", payload: EMPTY_BYTES, headers: serviceErrorHeaders(result) };
 }

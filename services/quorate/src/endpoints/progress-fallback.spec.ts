@@ -3,7 +3,7 @@ import { GrpcCode, type GrpcConnection } from "@quorate/grpc";
 import { etcdserverpb, mvccpb } from "@quorate/protocol";
 import { hasReliableProgress, isSelectedBy } from "./progress-fallback";
 
-const answering = (code: number, version = ""): Pick<GrpcConnection, "call"> => ({
+const responding = (code: number, version = ""): Pick<GrpcConnection, "call"> => ({
   call: (_path, _request, _options, done) =>
     done({ code, message: "" }, etcdserverpb.StatusResponse.encode({ version }).finish()),
 });
@@ -19,12 +19,12 @@ describe("progress is reliable", () => {
     ["4.0.0", true],
     ["", false],
   ])("at a server of version '%s': %s", async (version, expected) => {
-    expect(await hasReliableProgress(answering(0, version), undefined)).toBe(expected);
+    expect(await hasReliableProgress(responding(0, version), undefined)).toBe(expected);
   });
 
   it("at a server that refuses to tell its version, but not at one that doesn't answer", async () => {
-    expect(await hasReliableProgress(answering(GrpcCode.PERMISSION_DENIED), undefined)).toBe(true);
-    expect(await hasReliableProgress(answering(GrpcCode.DEADLINE_EXCEEDED), undefined)).toBe(false);
+    expect(await hasReliableProgress(responding(GrpcCode.PERMISSION_DENIED), undefined)).toBe(true);
+    expect(await hasReliableProgress(responding(GrpcCode.DEADLINE_EXCEEDED), undefined)).toBe(false);
   });
 });
 

@@ -35,8 +35,8 @@ export async function hasReliableProgress(
 ): Promise<boolean> {
   const path = grpcPathOf("etcdserverpb.Maintenance/Status");
   const [code, bytes] = await new Promise<[number, Uint8Array]>((resolve) => {
-    connection.call(path, EMPTY_BYTES, { timeoutMs: STATUS_TIMEOUT_MS, token }, (status, answer) =>
-      resolve([status.code, answer ?? EMPTY_BYTES]),
+    connection.call(path, EMPTY_BYTES, { timeoutMs: STATUS_TIMEOUT_MS, token }, (status, response) =>
+      resolve([status.code, response ?? EMPTY_BYTES]),
     );
   });
   if (code !== 0) return !NO_RESPONSE_CODES.has(code);

@@ -11,7 +11,7 @@ import {
   renderHashes,
   renderHealth,
   renderStatuses,
-  type Answered,
+  type EndpointResponse,
   type Health,
 } from "./endpoint-output";
 import type { EtcdctlFlags } from "./etcdctl-flags";
@@ -143,14 +143,14 @@ async function callEachMember<T>(
   flags: MemberFlags,
   purpose: (text: string) => string,
   call: (endpoint: SingleEndpoint, text: string) => Promise<T>,
-): Promise<Answered<T>[]> {
+): Promise<EndpointResponse<T>[]> {
   const access = await accessToMembers(flags);
-  const responses: Answered<T>[] = [];
+  const responses: EndpointResponse<T>[] = [];
   let hasFailed = false;
   for (const address of access.addresses) {
     try {
       using endpoint = await SingleEndpoint.open(address, access);
-      responses.push({ endpoint: address.text, answer: await call(endpoint, address.text) });
+      responses.push({ endpoint: address.text, response: await call(endpoint, address.text) });
     } catch (error) {
       if (!(error instanceof EndpointError)) throw error;
       if (accessReasonOf(error.failure) === "wrong-password")

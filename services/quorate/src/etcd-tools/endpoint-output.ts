@@ -13,9 +13,9 @@ export interface Health {
   readonly error: string;
 }
 
-export interface Answered<T> {
+export interface EndpointResponse<T> {
   readonly endpoint: string;
-  readonly answer: T;
+  readonly response: T;
 }
 
 export function healthLine({ endpoint, tookMs, error }: Health): Uint8Array {
@@ -61,23 +61,23 @@ const STATUS_HEAD = [
 ];
 
 export function renderStatuses(
-  statuses: readonly Answered<etcdserverpb.StatusResponse>[],
+  statuses: readonly EndpointResponse<etcdserverpb.StatusResponse>[],
   format: OutputFormat,
 ): Uint8Array {
-  const shown = statuses.map(({ endpoint, answer }) => ({
+  const shown = statuses.map(({ endpoint, response }) => ({
     endpoint,
-    header: responseHeader(answer),
-    version: answer.version,
-    dbSize: saturatingNumber(answer.dbSize),
-    leader: unsignedId(answer.leader),
-    raftIndex: saturatingNumber(answer.raftIndex),
-    raftTerm: saturatingNumber(answer.raftTerm),
-    raftAppliedIndex: saturatingNumber(answer.raftAppliedIndex),
-    errors: answer.errors,
-    dbSizeInUse: saturatingNumber(answer.dbSizeInUse),
-    isLearner: answer.isLearner,
-    storageVersion: answer.storageVersion,
-    dbSizeQuota: saturatingNumber(answer.dbSizeQuota),
+    header: responseHeader(response),
+    version: response.version,
+    dbSize: saturatingNumber(response.dbSize),
+    leader: unsignedId(response.leader),
+    raftIndex: saturatingNumber(response.raftIndex),
+    raftTerm: saturatingNumber(response.raftTerm),
+    raftAppliedIndex: saturatingNumber(response.raftAppliedIndex),
+    errors: response.errors,
+    dbSizeInUse: saturatingNumber(response.dbSizeInUse),
+    isLearner: response.isLearner,
+    storageVersion: response.storageVersion,
+    dbSizeQuota: saturatingNumber(response.dbSizeQuota),
   }));
   if (format === "json")
     return jsonLine(
@@ -112,31 +112,31 @@ export function renderStatuses(
 }
 
 export function renderHashes(
-  hashes: readonly Answered<etcdserverpb.HashKVResponse>[],
+  hashes: readonly EndpointResponse<etcdserverpb.HashKVResponse>[],
   format: OutputFormat,
 ): Uint8Array {
   if (format === "json")
     return jsonLine(
-      hashes.map(({ endpoint, answer }) => ({
+      hashes.map(({ endpoint, response }) => ({
         Endpoint: endpoint,
         HashKV: withoutZeros({
-          header: headerJson(responseHeader(answer)),
-          hash: answer.hash,
-          compact_revision: saturatingNumber(answer.compactRevision),
-          hash_revision: saturatingNumber(answer.hashRevision),
+          header: headerJson(responseHeader(response)),
+          hash: response.hash,
+          compact_revision: saturatingNumber(response.compactRevision),
+          hash_revision: saturatingNumber(response.hashRevision),
         }),
       })),
     );
   if (format === "fields")
     return Buffer.concat(
-      hashes.flatMap(({ endpoint, answer }) => [
-        fieldLines([...headerFields(responseHeader(answer)), ["Endpoint", endpoint], ["Hash", answer.hash]]),
+      hashes.flatMap(({ endpoint, response }) => [
+        fieldLines([...headerFields(responseHeader(response)), ["Endpoint", endpoint], ["Hash", response.hash]]),
         textLine(""),
       ]),
     );
   return renderRows(
     ["ENDPOINT", "HASH"],
-    hashes.map(({ endpoint, answer }) => [endpoint, answer.hash]),
+    hashes.map(({ endpoint, response }) => [endpoint, response.hash]),
     format,
   );
 }

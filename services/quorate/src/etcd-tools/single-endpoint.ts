@@ -79,8 +79,8 @@ export class SingleEndpoint implements Disposable {
   call(path: string, request: Uint8Array = EMPTY_BYTES): Promise<Uint8Array> {
     const { timeoutMs } = this;
     return new Promise((resolve, reject) => {
-      this.connection.call(path, request, { timeoutMs, token: this.#token }, (status, answer) => {
-        if (status.code === 0) resolve(answer ?? EMPTY_BYTES);
+      this.connection.call(path, request, { timeoutMs, token: this.#token }, (status, response) => {
+        if (status.code === 0) resolve(response ?? EMPTY_BYTES);
         else reject(new EndpointError(status));
       });
     });
@@ -92,13 +92,13 @@ export class SingleEndpoint implements Disposable {
    * @throws {EndpointError} The call fails.
    * @throws The errors of `handle`.
    */
-  async receive(path: string, handle: (answer: Uint8Array) => Promise<void>): Promise<void> {
+  async receive(path: string, handle: (response: Uint8Array) => Promise<void>): Promise<void> {
     let lastHandled = Promise.resolve();
     const status = await new Promise<GrpcStatus>((resolve, reject) => {
       const stream = this.connection.openStream(path, this.#token, {
-        message(answer) {
+        message(response) {
           stream.pause();
-          const handled = lastHandled.then(() => handle(answer));
+          const handled = lastHandled.then(() => handle(response));
           lastHandled = handled;
           handled.then(() => handled === lastHandled && stream.resume(), reject);
         },
@@ -122,8 +122,8 @@ export class SingleEndpoint implements Disposable {
       password: credentials.password,
     }).finish();
     try {
-      const answer = await this.call(grpcPathOf("etcdserverpb.Auth/Authenticate"), request);
-      this.#token = decodeMessage("AuthenticateResponse", AuthenticateResponse, answer).token;
+      const response = await this.call(grpcPathOf("etcdserverpb.Auth/Authenticate"), request);
+      this.#token = decodeMessage("AuthenticateResponse", AuthenticateResponse, response).token;
     } catch (error) {
       if (!(error instanceof EndpointError) || error.failure !== "auth-not-enabled") throw error;
     }

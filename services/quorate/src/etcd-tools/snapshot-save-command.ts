@@ -56,8 +56,8 @@ async function save(path: string, { address, access, hasDeadline, signal }: Snap
       : undefined;
     signal.addEventListener("abort", () => reject(new CommandError("it was interrupted")));
     endpoint
-      .receive(grpcPathOf("etcdserverpb.Maintenance/Snapshot"), (answer) => {
-        const { blob } = decodeMessage("SnapshotResponse", etcdserverpb.SnapshotResponse, answer);
+      .receive(grpcPathOf("etcdserverpb.Maintenance/Snapshot"), (response) => {
+        const { blob } = decodeMessage("SnapshotResponse", etcdserverpb.SnapshotResponse, response);
         bytes += blob.length;
         return file.write(blob);
       })

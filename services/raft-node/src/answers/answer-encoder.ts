@@ -3,7 +3,7 @@ import type { Term } from "@quorate/raft";
 import type { CommandOutcome } from "@quorate/state-machine";
 import {
   isLargeResponse,
-  type AnswerAs,
+  type RespondAs,
   type RangeResult,
   type ResponseEncoder,
   type Result,
@@ -12,28 +12,28 @@ import type { PartEncoder } from "./part-encoder";
 import { encodeOutcome, encodeRead, type FinishedRead } from "./results";
 
 /** How to encode the response to a request: the API form that the gateway wants, and the term for the header. */
-export interface AnswerFor {
-  readonly answerAs: AnswerAs;
+export interface ResponseContext {
+  readonly answerAs: RespondAs;
   readonly raftTerm: Term;
 }
 
 /** The gateway fetches a larger response in parts. */
-const LARGE_ANSWER_BYTES = 1024 * 1024;
+const LARGE_RESPONSE_BYTES = 1024 * 1024;
 
 /** Encodes the results of commands and reads. A small response is encoded at once. For a large one, the result has only the header, and the gateway fetches the rest in parts. */
-export class AnswerEncoder {
+export class ResultEncoder {
   /** @param parts Encodes large responses. Without it no response is sent in parts, so every outcome must have all its key-values in memory. */
   constructor(
     private readonly encoder: ResponseEncoder,
     private readonly parts?: PartEncoder,
   ) {}
 
-  outcome(outcome: CommandOutcome, { answerAs, raftTerm }: AnswerFor): Result {
+  outcome(outcome: CommandOutcome, { answerAs, raftTerm }: ResponseContext): Result {
     const encoder = this.encoder.as(answerAs);
     return this.#encodeIfLarge(outcome, encoder, raftTerm) ?? encodeOutcome(encoder, outcome, raftTerm);
   }
 
-  read(outcome: FinishedRead, { answerAs, raftTerm }: AnswerFor): Result | RangeResult {
+  read(outcome: FinishedRead, { answerAs, raftTerm }: ResponseContext): Result | RangeResult {
     const encoder = this.encoder.as(answerAs);
     return this.#encodeIfLarge(outcome, encoder, raftTerm) ?? encodeRead(encoder, outcome, raftTerm);
   }
@@ -55,14 +55,14 @@ export class AnswerEncoder {
 
 function findLargeResponse(outcome: CommandOutcome | FinishedRead): ResponseOp | undefined {
   if (!outcome.ok) return undefined;
-  const answer = "kind" in outcome ? outcome : outcome.response;
-  switch (answer.kind) {
+  const response = "kind" in outcome ? outcome : outcome.response;
+  switch (response.kind) {
     case "txn":
     case "delete-range":
-      return isLargeResponse(answer, LARGE_ANSWER_BYTES) ? answer : undefined;
+      return isLargeResponse(response, LARGE_RESPONSE_BYTES) ? response : undefined;
     case "put":
     case "range":
-      return answer.response.unread === undefined ? undefined : answer;
+      return response.response.unread === undefined ? undefined : response;
     default:
       return undefined;
   }

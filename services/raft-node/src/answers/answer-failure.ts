@@ -1,6 +1,6 @@
 import { type ActorRef, messageOf } from "@quorate/base";
 import { isRequestFault } from "../disk/damage";
-import type { AnswerFailedReport } from "../messages/applier-messages";
+import type { ResponseFailedReport } from "../messages/applier-messages";
 
 /**
  * Reports an exception that was thrown while a response was made.
@@ -8,7 +8,7 @@ import type { AnswerFailedReport } from "../messages/applier-messages";
  * @returns The reason for the client.
  * @throws The exception itself, if this member must not go on.
  */
-export function answerFailed(reports: ActorRef<AnswerFailedReport>, requestDescription: string, error: unknown): string {
+export function reportResponseFailure(reports: ActorRef<ResponseFailedReport>, requestDescription: string, error: unknown): string {
   if (!isRequestFault(error)) throw error;
   const why = messageOf(error);
   reports.tell({ kind: "answer-failed", what: requestDescription, why });

@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import { AnswerMemory } from "./answer-memory";
+import { ResponseBufferPool } from "./answer-memory";
 
 const MIB = 1024 * 1024;
 
@@ -9,7 +9,7 @@ function bufferOf(bytes: Uint8Array): ArrayBuffer {
 
 describe("AnswerMemory", () => {
   it("uses returned memory again for responses that fit", () => {
-    const memory = new AnswerMemory({ clock: new VirtualTime() });
+    const memory = new ResponseBufferPool({ clock: new VirtualTime() });
     const first = memory.take(5 * MIB + 1);
     expect([first.length, first.buffer.byteLength]).toEqual([5 * MIB + 1, 5.25 * MIB]);
     memory.giveBack(bufferOf(first));
@@ -20,14 +20,14 @@ describe("AnswerMemory", () => {
   });
 
   it("gives small responses memory of exactly their size", () => {
-    const memory = new AnswerMemory({ clock: new VirtualTime() });
+    const memory = new ResponseBufferPool({ clock: new VirtualTime() });
     memory.giveBack(new ArrayBuffer(MIB));
     expect(memory.take(100).buffer.byteLength).toBe(100);
   });
 
   it("keeps at most 32 MiB, and drops what is not used for some seconds", () => {
     const time = new VirtualTime();
-    const memory = new AnswerMemory({ clock: time });
+    const memory = new ResponseBufferPool({ clock: time });
     const buffers = Array.from({ length: 5 }, () => new ArrayBuffer(8 * MIB));
     for (const buffer of buffers) memory.giveBack(buffer);
     const taken = buffers.map(() => bufferOf(memory.take(8 * MIB)));

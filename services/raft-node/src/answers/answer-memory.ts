@@ -10,7 +10,7 @@ const POOLED_BYTES_MAX = 32 * 1024 * 1024;
 const UNUSED_MS = 5000;
 
 /** A pool of buffers for large responses. The main thread returns a buffer after it has sent the response. */
-export class AnswerMemory {
+export class ResponseBufferPool {
   /** The free buffers. The most recently returned one is last. */
   #buffers: ArrayBuffer[] = [];
   #pooledBytes = 0;

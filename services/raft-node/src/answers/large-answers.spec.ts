@@ -3,12 +3,12 @@ import type { KeyValue, LeaseId, Revision } from "@quorate/mvcc";
 import { etcdserverpb } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import type { CommandOutcome } from "@quorate/state-machine";
-import { ALL_PARTS, decodeAnswerPart, PART_BYTES, ResponseEncoder, type Result } from "@quorate/wire";
+import { ALL_PARTS, decodeResponsePart, PART_BYTES, ResponseEncoder, type Result } from "@quorate/wire";
 import { deleteRequest, lease, putRequest } from "../../../../libs/mvcc/testing/requests";
 import { StateFixture } from "../../../../libs/state-machine/testing/state-fixture";
-import { AnswerEncoder } from "./answer-encoder";
-import { LargeAnswers } from "./large-answers";
-import { ANSWER_HISTORY_MS, PartEncoder, SCAN_MS_MAX } from "./part-encoder";
+import { ResultEncoder } from "./answer-encoder";
+import { LargeResponses } from "./large-answers";
+import { RESPONSE_PIN_MS, PartEncoder, SCAN_MS_MAX } from "./part-encoder";
 
 const MIB = 1024 * 1024;
 
@@ -26,26 +26,26 @@ function deletion(valueBytes: number): CommandOutcome {
 class Bench {
   readonly time = new VirtualTime();
   readonly state = new StateFixture();
-  readonly answers: LargeAnswers = new LargeAnswers({
+  readonly responses: LargeResponses = new LargeResponses({
     applier: { tell: (message) => this.parts.ask(message) },
     clock: this.time,
   });
   encodedParts = 0;
   readonly parts = new PartEncoder(
-    { firstAnswerId: 5n },
+    { firstResponseId: 5n },
     {
       state: { stateMachine: this.state.machine },
       reports: {
         tell: (report) => {
           if (report.kind !== "answer-parts") throw new Error(report.why);
           this.encodedParts += report.parts.length;
-          this.answers.report(report);
+          this.responses.report(report);
         },
       },
       clock: this.time,
     },
   );
-  readonly #encoder = new AnswerEncoder(new ResponseEncoder({ clusterId: 1n, memberId: 2n }), this.parts);
+  readonly #encoder = new ResultEncoder(new ResponseEncoder({ clusterId: 1n, memberId: 2n }), this.parts);
 
   results(outcomes: readonly CommandOutcome[]): readonly Result[] {
     return outcomes.map((outcome) =>
@@ -59,7 +59,7 @@ class Bench {
     for (const key of "abcde")
       state.apply([state.entry({ kind: "put", request: putRequest(key, Buffer.alloc(MIB, key)) })]);
     const entry = state.entry({ kind: "delete-range", request: deleteRequest("a", "z", true) });
-    return this.results(state.apply([entry], { answerBytesMax: MIB }).outcomes[0]!)[0]!;
+    return this.results(state.apply([entry], { responseBytesMax: MIB }).outcomes[0]!)[0]!;
   }
 
   /** Grants a lease, and attaches so many keys of 1000 bytes to it. */
@@ -70,10 +70,10 @@ class Bench {
     this.state.apply([this.state.entry(grant, ...Array.from({ length: keys }, (_, at) => put(at)))]);
   }
 
-  ask(answer: bigint, index: number, neededFrom = index): { totalBytes?: number; content?: Uint8Array } {
+  ask(response: bigint, index: number, neededFrom = index): { totalBytes?: number; content?: Uint8Array } {
     const seen: { totalBytes?: number; content?: Uint8Array } = {};
-    this.answers.ask({ answer, index, neededFrom }, (response) =>
-      Object.assign(seen, decodeAnswerPart(response)),
+    this.responses.ask({ response, index, neededFrom }, (response) =>
+      Object.assign(seen, decodeResponsePart(response)),
     );
     this.time.advance(100);
     return seen;
@@ -111,8 +111,8 @@ describe("a response of a member", () => {
     const result = bench.unreadDeletion();
     const sizes: unknown[] = [];
     for (let asked = 0; asked < 2; asked += 1) {
-      const request = { answer: 5n, index: 0, neededFrom: 0, isSizeOnly: true };
-      bench.answers.ask(request, (response) => sizes.push(decodeAnswerPart(response)!.totalBytes));
+      const request = { response: 5n, index: 0, neededFrom: 0, isSizeOnly: true };
+      bench.responses.ask(request, (response) => sizes.push(decodeResponsePart(response)!.totalBytes));
       bench.time.advance(100);
     }
     expect(bench.encodedParts).toBe(0);
@@ -153,8 +153,8 @@ describe("the many keys of a lease", () => {
     const bench = begun();
     expect(bench.encodedParts).toBe(1);
     bench.state.apply([bench.state.entry({ kind: "lease-revoke", request: { id: MANY } })]);
-    const answer = bench.fetch({ ok: true, bytes: new Uint8Array(0), large: 5n });
-    expect(etcdserverpb.LeaseTimeToLiveResponse.decode(answer).keys).toHaveLength(2000);
+    const response = bench.fetch({ ok: true, bytes: new Uint8Array(0), large: 5n });
+    expect(etcdserverpb.LeaseTimeToLiveResponse.decode(response).keys).toHaveLength(2000);
   });
 
   it("are none if they were deleted before the first part", () => {
@@ -186,7 +186,7 @@ describe("the large responses of a member", () => {
   it("are read and encoded only as far as the gateway has asked for them", () => {
     const bench = new Bench();
     const result = bench.unreadDeletion();
-    bench.answers.ask({ answer: 5n, index: 0, neededFrom: 0 }, undefined);
+    bench.responses.ask({ response: 5n, index: 0, neededFrom: 0 }, undefined);
     bench.time.advance(100);
     expect(bench.encodedParts).toBe(0);
     expect(bench.ask(5n, 0).totalBytes).toBeGreaterThan(5 * MIB);
@@ -204,8 +204,8 @@ describe("the large responses of a member", () => {
     bench.unreadDeletion();
     state.apply([state.entry({ kind: "compact", request: { revision: 7 as Revision, physical: false } })]);
     expect(bench.ask(5n, 0).content?.length).toBe(PART_BYTES);
-    bench.time.advance(ANSWER_HISTORY_MS.idle - 1000);
-    bench.answers.ask({ answer: 5n, index: 0, neededFrom: 0 }, undefined);
+    bench.time.advance(RESPONSE_PIN_MS.idle - 1000);
+    bench.responses.ask({ response: 5n, index: 0, neededFrom: 0 }, undefined);
     expect(bench.parts.neededRevision).toBe(6);
     bench.time.advance(1000);
     expect(bench.parts.neededRevision).toBe(Infinity);
@@ -236,11 +236,11 @@ describe("the large responses of a member", () => {
     const bench = new Bench();
     bench.results([deletion(2 * MIB), deletion(2 * MIB)]);
     bench.ask(5n, 0, ALL_PARTS);
-    expect(bench.answers.size).toBe(1);
+    expect(bench.responses.size).toBe(1);
     bench.time.advance(100);
     expect(bench.ask(5n, 0).totalBytes).toBe(0);
     bench.ask(6n, 0, ALL_PARTS);
-    expect(bench.answers.size).toBe(0);
+    expect(bench.responses.size).toBe(0);
   });
 
   it("are dropped a minute after the last request", () => {
@@ -249,8 +249,8 @@ describe("the large responses of a member", () => {
     bench.time.advance(59_000);
     expect(bench.ask(5n, 1).content).toHaveLength(PART_BYTES);
     bench.time.advance(59_000);
-    expect(bench.answers.size).toBe(1);
+    expect(bench.responses.size).toBe(1);
     bench.time.advance(2000);
-    expect(bench.answers.size).toBe(0);
+    expect(bench.responses.size).toBe(0);
   });
 });

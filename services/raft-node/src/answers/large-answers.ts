@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, pushAll, type ActorRef, type Clock, type Timer } from "@quorate/base";
-import { ANSWER_BYTES_MAX } from "@quorate/state-machine";
-import { encodeAnswerPart, type AnswerPartRequest } from "@quorate/wire";
-import type { AnswerPartsMessage, AnswerPartsReport } from "../messages/applier-messages";
+import { RESPONSE_BYTES_MAX } from "@quorate/state-machine";
+import { encodeResponsePart, type ResponsePartRequest } from "@quorate/wire";
+import type { ResponsePartsMessage, ResponsePartsReport } from "../messages/applier-messages";
 
 /** A response is dropped after this long without a request for it. A gateway repeats its request as long as its client waits. */
 const IDLE_TIMEOUT_MS = 60_000;
@@ -14,7 +14,7 @@ const SIZE_ONLY_INDEX = -1;
 
 type SendPart = (bytes: Uint8Array) => void;
 
-interface LargeAnswer {
+interface LargeResponse {
   /** A part that has arrived at the gateway is `undefined`. */
   readonly parts: (Uint8Array | undefined)[];
   totalBytes: number;
@@ -33,60 +33,60 @@ interface LargeAnswer {
  * Large responses that gateways fetch from this member, a few parts at a time. So neither this member, the broker nor the gateway
  * holds a whole response, and Raft's messages pass between the parts.
  */
-export class LargeAnswers {
-  readonly #answers = new Map<bigint, LargeAnswer>();
+export class LargeResponses {
+  readonly #responses = new Map<bigint, LargeResponse>();
 
   constructor(
-    private readonly dependencies: { readonly applier: ActorRef<AnswerPartsMessage>; readonly clock: Clock },
+    private readonly dependencies: { readonly applier: ActorRef<ResponsePartsMessage>; readonly clock: Clock },
   ) {}
 
   get size(): number {
-    return this.#answers.size;
+    return this.#responses.size;
   }
 
-  report({ id, parts, totalBytes, complete }: AnswerPartsReport): void {
+  report({ id, parts, totalBytes, complete }: ResponsePartsReport): void {
     const isFirst = totalBytes === 0 && parts.length === 0 && !complete;
-    const answer = this.#answers.get(id) ?? (isFirst ? this.#open(id) : undefined);
-    if (answer === undefined) return; // the gateway does not need it any more
-    pushAll(answer.parts, parts);
-    answer.totalBytes = totalBytes;
-    answer.complete = complete;
-    const ready = answer.waiting.filter(({ index }) => isReady(answer, index));
-    answer.waiting = answer.waiting.filter(({ index }) => !isReady(answer, index));
-    for (const { index, send } of ready) send(encodePart(answer, index));
+    const response = this.#responses.get(id) ?? (isFirst ? this.#open(id) : undefined);
+    if (response === undefined) return; // the gateway does not need it any more
+    pushAll(response.parts, parts);
+    response.totalBytes = totalBytes;
+    response.complete = complete;
+    const ready = response.waiting.filter(({ index }) => isReady(response, index));
+    response.waiting = response.waiting.filter(({ index }) => !isReady(response, index));
+    for (const { index, send } of ready) send(encodePart(response, index));
   }
 
   /** @param send `undefined`: the gateway only tells which parts it still needs. */
-  ask({ answer: id, index, neededFrom, isSizeOnly }: AnswerPartRequest, send: SendPart | undefined): void {
-    const answer = this.#answers.get(id);
-    if (answer === undefined) return send?.(encodeAnswerPart(LOST_PART));
-    answer.askedAt = this.dependencies.clock.now();
-    if (isSizeOnly === true && send !== undefined) return this.#requestSize(id, answer, send);
-    const deliveredCount = Math.min(neededFrom, answer.parts.length);
-    for (; answer.neededFrom < deliveredCount; answer.neededFrom += 1) answer.parts[answer.neededFrom] = undefined;
-    if (neededFrom > index) return this.#forget(id, answer);
-    if (isReady(answer, index)) return send?.(encodePart(answer, index));
+  ask({ response: id, index, neededFrom, isSizeOnly }: ResponsePartRequest, send: SendPart | undefined): void {
+    const response = this.#responses.get(id);
+    if (response === undefined) return send?.(encodeResponsePart(LOST_PART));
+    response.askedAt = this.dependencies.clock.now();
+    if (isSizeOnly === true && send !== undefined) return this.#requestSize(id, response, send);
+    const deliveredCount = Math.min(neededFrom, response.parts.length);
+    for (; response.neededFrom < deliveredCount; response.neededFrom += 1) response.parts[response.neededFrom] = undefined;
+    if (neededFrom > index) return this.#forget(id, response);
+    if (isReady(response, index)) return send?.(encodePart(response, index));
     if (send !== undefined) {
-      answer.waiting.push({ index, send });
-      answer.wanted = Math.max(answer.wanted, index + 1);
+      response.waiting.push({ index, send });
+      response.wanted = Math.max(response.wanted, index + 1);
     }
-    this.dependencies.applier.tell({ kind: "answer-parts", id, wanted: answer.wanted });
+    this.dependencies.applier.tell({ kind: "answer-parts", id, wanted: response.wanted });
   }
 
   close(): void {
-    for (const { forgetting } of this.#answers.values()) forgetting?.cancel();
-    this.#answers.clear();
+    for (const { forgetting } of this.#responses.values()) forgetting?.cancel();
+    this.#responses.clear();
   }
 
-  #requestSize(id: bigint, answer: LargeAnswer, send: SendPart): void {
-    if (isReady(answer, SIZE_ONLY_INDEX)) return send(encodePart(answer, SIZE_ONLY_INDEX));
-    answer.waiting.push({ index: SIZE_ONLY_INDEX, send });
-    this.dependencies.applier.tell({ kind: "answer-parts", id, wanted: answer.wanted, wantsSize: true });
+  #requestSize(id: bigint, response: LargeResponse, send: SendPart): void {
+    if (isReady(response, SIZE_ONLY_INDEX)) return send(encodePart(response, SIZE_ONLY_INDEX));
+    response.waiting.push({ index: SIZE_ONLY_INDEX, send });
+    this.dependencies.applier.tell({ kind: "answer-parts", id, wanted: response.wanted, wantsSize: true });
   }
 
-  #open(id: bigint): LargeAnswer {
+  #open(id: bigint): LargeResponse {
     const lastRequestedAt = this.dependencies.clock.now();
-    const answer: LargeAnswer = {
+    const response: LargeResponse = {
       parts: [],
       totalBytes: 0,
       wanted: 0,
@@ -96,35 +96,35 @@ export class LargeAnswers {
       askedAt: lastRequestedAt,
       forgetting: undefined,
     };
-    this.#answers.set(id, answer);
-    this.#scheduleExpiry(id, answer, IDLE_TIMEOUT_MS);
-    return answer;
+    this.#responses.set(id, response);
+    this.#scheduleExpiry(id, response, IDLE_TIMEOUT_MS);
+    return response;
   }
 
   /** Each response has one timer, however often parts of it are requested. */
-  #scheduleExpiry(id: bigint, answer: LargeAnswer, afterMs: number): void {
+  #scheduleExpiry(id: bigint, response: LargeResponse, afterMs: number): void {
     const { clock } = this.dependencies;
-    answer.forgetting = clock.setTimer(afterMs, () => {
-      const leftMs = answer.askedAt + IDLE_TIMEOUT_MS - clock.now();
-      if (leftMs > 0) this.#scheduleExpiry(id, answer, leftMs);
-      else this.#forget(id, answer);
+    response.forgetting = clock.setTimer(afterMs, () => {
+      const leftMs = response.askedAt + IDLE_TIMEOUT_MS - clock.now();
+      if (leftMs > 0) this.#scheduleExpiry(id, response, leftMs);
+      else this.#forget(id, response);
     });
   }
 
-  #forget(id: bigint, answer: LargeAnswer): void {
-    answer.forgetting?.cancel();
-    this.#answers.delete(id);
-    if (!answer.complete) this.dependencies.applier.tell({ kind: "answer-parts", id, wanted: undefined });
+  #forget(id: bigint, response: LargeResponse): void {
+    response.forgetting?.cancel();
+    this.#responses.delete(id);
+    if (!response.complete) this.dependencies.applier.tell({ kind: "answer-parts", id, wanted: undefined });
   }
 }
 
-function isReady({ parts, totalBytes, complete }: LargeAnswer, index: number): boolean {
+function isReady({ parts, totalBytes, complete }: LargeResponse, index: number): boolean {
   return complete || (index === SIZE_ONLY_INDEX ? totalBytes > 0 : index < parts.length);
 }
 
-function encodePart({ parts, totalBytes }: LargeAnswer, index: number): Uint8Array {
+function encodePart({ parts, totalBytes }: LargeResponse, index: number): Uint8Array {
   const content = index === SIZE_ONLY_INDEX ? EMPTY_BYTES : parts[index];
-  if (content !== undefined) return encodeAnswerPart({ totalBytes, content });
+  if (content !== undefined) return encodeResponsePart({ totalBytes, content });
   // A response that is too large for any client has no parts. Its size tells the gateway why.
-  return encodeAnswerPart(totalBytes > ANSWER_BYTES_MAX && index === 0 ? { ...LOST_PART, totalBytes } : LOST_PART);
+  return encodeResponsePart(totalBytes > RESPONSE_BYTES_MAX && index === 0 ? { ...LOST_PART, totalBytes } : LOST_PART);
 }

@@ -9,14 +9,14 @@ import {
   type ResponseParts,
   type Result,
 } from "@quorate/wire";
-import type { AnswerFailedReport, AnswerPartsMessage, AnswerPartsReport } from "../messages/applier-messages";
-import { answerFailed } from "./answer-failure";
+import type { ResponseFailedReport, ResponsePartsMessage, ResponsePartsReport } from "../messages/applier-messages";
+import { reportResponseFailure } from "./answer-failure";
 
 export interface PartEncoderOptions {
   /** The id of the first response. Must differ between starts, or a gateway could mix up two responses. */
-  readonly firstAnswerId: bigint;
+  readonly firstResponseId: bigint;
   /** See `MemoryBudget`. Default: no limit. */
-  readonly wholeAnswerBytes?: number;
+  readonly inMemoryResponseBytes?: number;
 }
 
 export interface PartEncoderDependencies {
@@ -24,11 +24,11 @@ export interface PartEncoderDependencies {
   readonly state: {
     readonly stateMachine: Pick<StateMachine, "current" | "hasRowsAt" | "fewLeaseKeys" | "scanLeaseKeys">;
   };
-  readonly reports: ActorRef<AnswerPartsReport | AnswerFailedReport>;
+  readonly reports: ActorRef<ResponsePartsReport | ResponseFailedReport>;
   readonly clock: Clock;
 }
 
-interface OpenAnswer {
+interface OpenResponse {
   readonly id: bigint;
   readonly parts: ResponseParts;
   /** The oldest revision that it reads; Infinity if all its key-values are in memory. */
@@ -45,7 +45,7 @@ interface OpenAnswer {
 }
 
 /** How long a large response may delay the physical compaction: `idle` after its last part, and `all` in total. After that a compaction may abort the response. */
-export const ANSWER_HISTORY_MS = { idle: 60_000, all: 300_000 };
+export const RESPONSE_PIN_MS = { idle: 60_000, all: 300_000 };
 /** How long a new response delays the compaction before its first request. A gateway that has received the header says so within a second, so after this long it has probably missed the header. */
 const FIRST_REQUEST_TIMEOUT_MS = 3000;
 /** A lease's keys are sent in parts if together they are larger than this. */
@@ -63,11 +63,11 @@ const STEP_PAUSE_MS = 1;
  */
 export class PartEncoder {
   #nextId: bigint;
-  readonly #open = new Map<bigint, OpenAnswer>();
+  readonly #open = new Map<bigint, OpenResponse>();
   /** The responses of which a gateway has requested a part. They share the memory budget for sorting. */
-  readonly #started = new Set<OpenAnswer>();
+  readonly #started = new Set<OpenResponse>();
   /** The responses that have more parts to encode, in round-robin order. */
-  readonly #due = new Set<OpenAnswer>();
+  readonly #due = new Set<OpenResponse>();
   /** Callbacks that abort the responses which keep scans of the state open. */
   readonly #scanAborts = new Set<() => void>();
   readonly #ranges: UnreadRanges;
@@ -79,9 +79,9 @@ export class PartEncoder {
     options: PartEncoderOptions,
     private readonly dependencies: PartEncoderDependencies,
   ) {
-    this.#nextId = options.firstAnswerId;
-    const { wholeAnswerBytes = Infinity } = options;
-    const sortedBytes = (): number => wholeAnswerBytes / this.#started.size;
+    this.#nextId = options.firstResponseId;
+    const { inMemoryResponseBytes: wholeResponseBytes = Infinity } = options;
+    const sortedBytes = (): number => wholeResponseBytes / this.#started.size;
     this.#ranges = new UnreadRanges(() => dependencies.state.stateMachine.current, { sortedBytes });
   }
 
@@ -158,22 +158,22 @@ export class PartEncoder {
       wanted: 0,
       wantsSize: false,
     });
-    // Reported before the result, so that `LargeAnswers` knows the response when the gateway asks for its first part.
+    // Reported before the result, so that `LargeResponses` knows the response when the gateway asks for its first part.
     reports.tell({ kind: "answer-parts", id, parts: [], totalBytes: 0, complete: false });
     return id;
   }
 
-  ask({ id, wanted, wantsSize }: AnswerPartsMessage): void {
-    const answer = this.#open.get(id);
-    if (answer === undefined) return;
-    if (wanted === undefined) return this.#close(answer);
-    const { idle, all } = ANSWER_HISTORY_MS;
-    const progressedAt = wanted > answer.wanted ? this.dependencies.clock.now() : answer.begunAt;
-    answer.heldUntil = Math.min(answer.begunAt + all, Math.max(answer.heldUntil, progressedAt + idle));
-    answer.wanted = wanted;
-    answer.wantsSize ||= wantsSize === true;
-    if (wanted > 0 || answer.wantsSize) this.#started.add(answer);
-    if (isDue(answer)) this.#due.add(answer);
+  ask({ id, wanted, wantsSize }: ResponsePartsMessage): void {
+    const response = this.#open.get(id);
+    if (response === undefined) return;
+    if (wanted === undefined) return this.#close(response);
+    const { idle, all } = RESPONSE_PIN_MS;
+    const progressedAt = wanted > response.wanted ? this.dependencies.clock.now() : response.begunAt;
+    response.heldUntil = Math.min(response.begunAt + all, Math.max(response.heldUntil, progressedAt + idle));
+    response.wanted = wanted;
+    response.wantsSize ||= wantsSize === true;
+    if (wanted > 0 || response.wantsSize) this.#started.add(response);
+    if (isDue(response)) this.#due.add(response);
     this.#schedule();
   }
 
@@ -188,12 +188,12 @@ export class PartEncoder {
     this.#schedule();
   }
 
-  #close(answer: OpenAnswer): void {
-    answer.parts.return();
-    this.#bufferedBytes -= answer.heldBytes;
-    this.#open.delete(answer.id);
-    this.#started.delete(answer);
-    this.#due.delete(answer);
+  #close(response: OpenResponse): void {
+    response.parts.return();
+    this.#bufferedBytes -= response.heldBytes;
+    this.#open.delete(response.id);
+    this.#started.delete(response);
+    this.#due.delete(response);
   }
 
   #schedule(): void {
@@ -204,43 +204,43 @@ export class PartEncoder {
 
   #step(): void {
     this.#isScheduled = false;
-    const [answer] = this.#due;
-    if (answer === undefined || this.#isPaused) return;
+    const [response] = this.#due;
+    if (response === undefined || this.#isPaused) return;
     // Start the timer before the work, so that the pause overlaps it and a single response isn't slowed down.
     this.#schedule();
-    this.#due.delete(answer);
+    this.#due.delete(response);
     const parts: Uint8Array[] = [];
-    const complete = this.#encode(answer, parts);
-    const { id, totalBytes } = answer;
-    if (complete) this.#close(answer);
-    else if (isDue(answer)) this.#due.add(answer);
-    if (parts.length > 0 || complete || (answer.wantsSize && !isDue(answer)))
+    const complete = this.#encode(response, parts);
+    const { id, totalBytes } = response;
+    if (complete) this.#close(response);
+    else if (isDue(response)) this.#due.add(response);
+    if (parts.length > 0 || complete || (response.wantsSize && !isDue(response)))
       this.dependencies.reports.tell({ kind: "answer-parts", id, parts, totalBytes, complete });
   }
 
   /** Adds the next parts of the response to `parts`. @returns True if no more will follow. */
-  #encode(answer: OpenAnswer, parts: Uint8Array[]): boolean {
+  #encode(response: OpenResponse, parts: Uint8Array[]): boolean {
     const { state, reports } = this.dependencies;
-    if (!state.stateMachine.hasRowsAt(answer.revision)) return true;
+    if (!state.stateMachine.hasRowsAt(response.revision)) return true;
     try {
-      for (let left = RESUMES_PER_STEP; left > 0 && isDue(answer); left -= 1) {
-        const { done, value } = answer.parts.next();
+      for (let left = RESUMES_PER_STEP; left > 0 && isDue(response); left -= 1) {
+        const { done, value } = response.parts.next();
         if (done === true) return true;
-        if (typeof value === "number") answer.totalBytes = value;
+        if (typeof value === "number") response.totalBytes = value;
         if (typeof value !== "object") continue;
         parts.push(value);
-        answer.encoded += 1;
-        if (answer.encoded * PART_BYTES >= answer.totalBytes) return true;
+        response.encoded += 1;
+        if (response.encoded * PART_BYTES >= response.totalBytes) return true;
       }
       return false;
     } catch (error) {
-      answerFailed(reports, "a large answer", error);
+      reportResponseFailure(reports, "a large answer", error);
       return true;
     }
   }
 }
 
-function isDue({ encoded, wanted, wantsSize, totalBytes }: OpenAnswer): boolean {
+function isDue({ encoded, wanted, wantsSize, totalBytes }: OpenResponse): boolean {
   return encoded < wanted || (wantsSize && totalBytes === 0);
 }
 

@@ -5,14 +5,14 @@ import type { LogIndex, Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type StateColumn } from "@quorate/state-machine";
 import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
 import {
-  decodeNodeAnswer,
+  decodeNodeResponse,
   encodeReadRequest,
   ResponseEncoder,
   type RawRead,
   type Result,
 } from "@quorate/wire";
-import { AnswerEncoder } from "./answer-encoder";
-import { ReadAnswers } from "./read-answers";
+import { ResultEncoder } from "./answer-encoder";
+import { ReadExecutor } from "./read-answers";
 
 const { SortOrder, SortTarget } = etcdserverpb.RangeRequest;
 const TERM = 3 as Term;
@@ -47,16 +47,16 @@ function build(slice = { sliceBytesMax: 1e6, largeSliceBytesMax: 4e6, sliceRowsM
   const time = new VirtualTime();
   const store = new MemoryKeyValueStore<StateColumn>(new MemoryDisk<StateColumn>(STATE_COLUMNS));
   const state = { stateMachine: new StateMachine({}, { view: store }) };
-  const answered = new Map<number, readonly Result[]>();
-  const answers = new ReadAnswers(slice, {
+  const responded = new Map<number, readonly Result[]>();
+  const responses = new ReadExecutor(slice, {
     state,
     clock: time,
-    encoder: new AnswerEncoder(new ResponseEncoder({ clusterId: 1n, memberId: 2n })),
+    encoder: new ResultEncoder(new ResponseEncoder({ clusterId: 1n, memberId: 2n })),
     reports: {
       tell: (report) => {
         if (report.kind !== "read-answer") throw new Error(report.why);
-        const answer = decodeNodeAnswer(report.bytes);
-        answered.set(report.id, answer.kind === "results" ? answer.results : []);
+        const response = decodeNodeResponse(report.bytes);
+        responded.set(report.id, response.kind === "results" ? response.results : []);
       },
     },
   });
@@ -70,21 +70,21 @@ function build(slice = { sliceBytesMax: 1e6, largeSliceBytesMax: 4e6, sliceRowsM
   };
   for (let at = 0; at < KEYS; at += 1) put(`k${at + 10}`);
   return {
-    answers,
-    answered,
+    responses,
+    awaited: responded,
     time,
     put,
     ask(id: number, ...reads: readonly RawRead[]): void {
       const request = encodeReadRequest({ reads, serializable: true });
-      answers.answer({ kind: "read", id, minIndex: 0 as LogIndex, raftTerm: TERM, request });
+      responses.respond({ kind: "read", id, minIndex: 0 as LogIndex, raftTerm: TERM, request });
     },
     askAs(length: "long" | "steps", id: number, ...reads: readonly RawRead[]): void {
       const request = encodeReadRequest({ reads, serializable: true, length });
-      answers.answer({ kind: "read", id, minIndex: 0 as LogIndex, raftTerm: TERM, request });
+      responses.respond({ kind: "read", id, minIndex: 0 as LogIndex, raftTerm: TERM, request });
     },
     /** The keys that each read of a request found, or its error. */
     found(id: number): readonly string[] | undefined {
-      return answered.get(id)?.map((result) => {
+      return responded.get(id)?.map((result) => {
         if (!result.ok) return result.failure.code;
         const { kvs } = etcdserverpb.RangeResponse.decode(result.bytes);
         const keys = (kvs ?? []).map(({ key }) => textOf(key!)).join();
@@ -125,13 +125,13 @@ describe("ReadAnswers", () => {
   });
 
   it("answers one long request in a turn, and short ones at once", () => {
-    const { ask, askAs, answered, time } = build();
+    const { ask, askAs, awaited: responded, time } = build();
     for (const id of [1, 2, 3]) askAs("long", id, list);
     ask(4, lookup("k15"));
     time.advance(1);
     ask(5, lookup("k15"));
     time.advance(1);
-    expect([...answered.keys()]).toEqual([1, 4, 2, 5, 3]);
+    expect([...responded.keys()]).toEqual([1, 4, 2, 5, 3]);
   });
 
   it("answers a lookup behind a range that has used all rows", () => {
@@ -157,52 +157,52 @@ describe("ReadAnswers", () => {
   });
 
   it("puts off a large transaction, and reads it in steps when it is asked again", () => {
-    const { askAs, answered, time, put } = build();
+    const { askAs, awaited: responded, time, put } = build();
     askAs("long", 1, twoLists);
     askAs("steps", 2, twoLists);
     time.advance(5);
-    expect([countsOf(answered.get(1)?.[0]), answered.has(2)]).toEqual(["put off", false]);
+    expect([countsOf(responded.get(1)?.[0]), responded.has(2)]).toEqual(["put off", false]);
     put("k99");
     time.advance(100);
-    expect(countsOf(answered.get(2)?.[0])).toEqual([KEYS, KEYS]);
+    expect(countsOf(responded.get(2)?.[0])).toEqual([KEYS, KEYS]);
   });
 
   it("answers a large transaction at once for a gateway that would not ask again", () => {
-    const { ask, answered } = build();
+    const { ask, awaited: responded } = build();
     ask(1, twoLists, lookup("k15"));
-    expect(countsOf(answered.get(1)?.[0])).toEqual([KEYS, KEYS]);
+    expect(countsOf(responded.get(1)?.[0])).toEqual([KEYS, KEYS]);
   });
 
   it("answers more at once if the gateway would only join the slices", () => {
-    const { answers, found } = build({ sliceBytesMax: 100, largeSliceBytesMax: 10_000, sliceRowsMax: 100 });
+    const { responses, found } = build({ sliceBytesMax: 100, largeSliceBytesMax: 10_000, sliceRowsMax: 100 });
     const range = { key: utf8("k"), rangeEnd: utf8("l") };
     const reads: RawRead[] = [{ kind: "slice", bytes: etcdserverpb.RangeRequest.encode(range).finish() }];
     for (const [id, takesLarge] of [false, true].entries()) {
       const request = encodeReadRequest({ reads, serializable: true, takesLarge });
-      answers.answer({ kind: "read", id, minIndex: 0 as LogIndex, raftTerm: TERM, request });
+      responses.respond({ kind: "read", id, minIndex: 0 as LogIndex, raftTerm: TERM, request });
     }
     expect(found(0)![0]).toMatch(/ and more from k11/);
     expect(found(1)![0]!.split(",")).toHaveLength(KEYS);
   });
 
   it("reads four sorted ranges at a time, in turns, and then the waiting ones", () => {
-    const { ask, answered, time } = build();
+    const { ask, awaited: responded, time } = build();
     for (const id of [1, 2, 3, 4, 5, 6]) ask(id, newest);
-    while (answered.size < 4) time.advance(1);
-    expect([...answered.keys()]).toEqual([1, 2, 3, 4]);
+    while (responded.size < 4) time.advance(1);
+    expect([...responded.keys()]).toEqual([1, 2, 3, 4]);
     time.advance(100);
-    expect([...answered.keys()]).toEqual([1, 2, 3, 4, 5, 6]);
+    expect([...responded.keys()]).toEqual([1, 2, 3, 4, 5, 6]);
   });
 
   it("starts sorted ranges again after the state was replaced", () => {
-    const { answers, ask, found, time, put } = build();
+    const { responses, ask, found, time, put } = build();
     ask(1, newest);
     time.advance(2);
-    answers.pause();
+    responses.pause();
     time.advance(100);
     expect(found(1)).toBeUndefined();
     put("k99");
-    answers.resume();
+    responses.resume();
     time.advance(100);
     expect(found(1)).toEqual(["k99"]);
   });

@@ -12,13 +12,13 @@ import {
   type ReadRequest,
   type Result,
 } from "@quorate/wire";
-import type { AnswerEncoder, AnswerFor } from "./answer-encoder";
-import { answerFailed } from "./answer-failure";
-import type { AnswerMemory } from "./answer-memory";
+import type { ResultEncoder, ResponseContext } from "./answer-encoder";
+import { reportResponseFailure } from "./answer-failure";
+import type { ResponseBufferPool } from "./answer-memory";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 import { internalFailure, TOO_LATE } from "../messages/node-answers";
 
-export interface ReadAnswersOptions {
+export interface ReadExecutorOptions {
   /**
    * Limits for the ranges of one ReadRequest: bytes of responses, and rows read or counted. They keep reads from delaying
    * the applier.
@@ -29,14 +29,14 @@ export interface ReadAnswersOptions {
   readonly largeSliceBytesMax: number;
 }
 
-export interface ReadAnswersDependencies {
+export interface ReadExecutorDependencies {
   /** Read again at each step, because a snapshot replaces the state machine. */
   readonly state: { readonly stateMachine: Pick<StateMachine, "read" | "mayReadAndWrite" | "position"> };
-  readonly encoder: AnswerEncoder;
+  readonly encoder: ResultEncoder;
   readonly reports: ActorRef<Extract<ApplierReport, { kind: "read-answer" | "answer-failed" }>>;
   readonly clock: Clock;
   /** Default: new memory for each response. */
-  readonly memory?: AnswerMemory;
+  readonly memory?: ResponseBufferPool;
   /** The key-value cache. It is notified when no slice refers to its rows, so that it may evict some. */
   readonly cache?: { tidy(): void };
 }
@@ -53,7 +53,7 @@ interface PendingRead {
 
 interface ReadJob {
   readonly asked: PendingRead;
-  readonly to: AnswerFor;
+  readonly to: ResponseContext;
   /** The last entry that the state includes. */
   readonly index: number;
 }
@@ -85,7 +85,7 @@ const DEFERRED_RESULT: Result = { ok: true, bytes: EMPTY_BYTES, next: Uint8Array
  * answered and entries applied. A sorted range or a transaction that is too large for one turn is read in steps, and shows the state at
  * its beginning.
  */
-export class ReadAnswers {
+export class ReadExecutor {
   /** The queue of long requests and multi-step reads. The gateways have put them in a fair order, and each sends only a few at a time. */
   readonly #queue = new Deque<PendingRead | SteppedRead>();
   #steppedCount = 0;
@@ -104,11 +104,11 @@ export class ReadAnswers {
   readonly #offers = new JobOffers();
 
   constructor(
-    private readonly options: ReadAnswersOptions,
-    private readonly dependencies: ReadAnswersDependencies,
+    private readonly options: ReadExecutorOptions,
+    private readonly dependencies: ReadExecutorDependencies,
   ) {}
 
-  answer(message: ReadMessage): void {
+  respond(message: ReadMessage): void {
     const pending = { message, request: decodeReadRequest(message.request) };
     if (pending.request.length === undefined) {
       this.#hasShortReads = true;
@@ -194,7 +194,7 @@ export class ReadAnswers {
       const isMalformed = error instanceof DecodeError;
       const detail = isMalformed
         ? error.message
-        : answerFailed(this.dependencies.reports, `a ${read.kind}`, error);
+        : reportResponseFailure(this.dependencies.reports, `a ${read.kind}`, error);
       return internalFailure(detail);
     }
   }
@@ -204,7 +204,7 @@ export class ReadAnswers {
     const { state, clock } = this.dependencies;
     const offerRequest = offerRequestOf(bytes);
     return (
-      offerRequest && this.#offers.answer(command, offerRequest, { store: state.stateMachine, budget, now: clock.now() })
+      offerRequest && this.#offers.offerJobs(command, offerRequest, { store: state.stateMachine, budget, now: clock.now() })
     );
   }
 
@@ -245,7 +245,7 @@ export class ReadAnswers {
       try {
         this.#spentFraction += "unfinished" in next ? this.#step(next) : this.#execute(next);
       } catch (error) {
-        answerFailed(this.dependencies.reports, "a read request", error); // the gateway asks again
+        reportResponseFailure(this.dependencies.reports, "a read request", error); // the gateway asks again
       }
     }
   }
@@ -275,7 +275,7 @@ export class ReadAnswers {
       );
     } catch (error) {
       const description = kind === "long-txn" ? "a txn" : "a sorted range";
-      const detail = answerFailed(this.dependencies.reports, description, error);
+      const detail = reportResponseFailure(this.dependencies.reports, description, error);
       return internalFailure(detail);
     }
   }

@@ -4,7 +4,7 @@ import { etcdserverpb, withOfferMark } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type StateColumn, type StateView } from "@quorate/state-machine";
 import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
-import { decodeNodeAnswer, encodeReadRequest, type RawRead } from "@quorate/wire";
+import { decodeNodeResponse, encodeReadRequest, type RawRead } from "@quorate/wire";
 import { ReaderActor, type ReaderReport } from "./reader-actor";
 
 const TERM = 3 as Term;
@@ -59,8 +59,8 @@ function build() {
       const request = encodeReadRequest({ reads: [read], serializable: true });
       actor.receive({ kind: "read", id: 1, minIndex: minIndex as LogIndex, raftTerm: TERM, request });
       const report = reports.shift();
-      const answer = report && decodeNodeAnswer(report.bytes);
-      const result = answer?.kind === "results" ? answer.results[0] : undefined;
+      const response = report && decodeNodeResponse(report.bytes);
+      const result = response?.kind === "results" ? response.results[0] : undefined;
       if (result?.ok !== true) return undefined;
       const { kvs, header } = etcdserverpb.RangeResponse.decode(result.bytes);
       return `${(kvs ?? []).map(({ key }) => textOf(key!)).join("")} at ${String(header!.revision)}`;

@@ -3,14 +3,14 @@ import { hasOfferMark } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import { isUnfinished, loadPosition, StateMachine, type StateView } from "@quorate/state-machine";
 import { decodeReadRequest, ResponseEncoder } from "@quorate/wire";
-import { AnswerEncoder } from "./answer-encoder";
-import type { AnswerFailedReport, ApplierMessage, ApplierReport } from "../messages/applier-messages";
-import { ReadAnswers, type ReadAnswersOptions } from "./read-answers";
+import { ResultEncoder } from "./answer-encoder";
+import type { ResponseFailedReport, ApplierMessage, ApplierReport } from "../messages/applier-messages";
+import { ReadExecutor, type ReadExecutorOptions } from "./read-answers";
 
 export type ReaderMessage = Extract<ApplierMessage, { kind: "read" }>;
 export type ReaderReport = Extract<ApplierReport, { kind: "read-answer" }>;
 
-export interface ReaderOptions extends ReadAnswersOptions {
+export interface ReaderOptions extends ReadExecutorOptions {
   readonly clusterId: bigint;
   readonly memberId: MemberId;
 }
@@ -32,13 +32,13 @@ const WITHOUT_CACHE = { cacheBytesMax: 0, storedBytes: 0 };
  * read too, so the reader may ignore a read that it can't answer.
  */
 export class ReaderActor implements Actor<ReaderMessage> {
-  readonly #encoder: AnswerEncoder;
+  readonly #encoder: ResultEncoder;
 
   constructor(
     private readonly options: ReaderOptions,
     private readonly dependencies: ReaderDependencies,
   ) {
-    this.#encoder = new AnswerEncoder(new ResponseEncoder(options));
+    this.#encoder = new ResultEncoder(new ResponseEncoder(options));
   }
 
   receive(message: ReaderMessage): void {
@@ -48,27 +48,27 @@ export class ReaderActor implements Actor<ReaderMessage> {
     if (inParts === true) return; // only the applier sends parts
     if (reads.some(({ bytes }) => hasOfferMark(bytes))) return; // only the applier knows the offers of jobs
     const readsLeases = reads.some(({ kind }) => kind === "lease-access");
-    const report = this.dependencies.read((view) => this.#answer(view, message, readsLeases));
+    const report = this.dependencies.read((view) => this.#respond(view, message, readsLeases));
     if (report !== undefined) this.dependencies.reports.tell(report);
   }
 
   turnEnded(): void {}
 
-  #answer(view: StateView, message: ReaderMessage, readsLeases: boolean): ReaderReport | undefined {
+  #respond(view: StateView, message: ReaderMessage, readsLeases: boolean): ReaderReport | undefined {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
       const stateMachine = new StateMachine(WITHOUT_CACHE, { view });
       const { index } = stateMachine.position;
       if (index < message.minIndex) return undefined;
       // Leases have no history, so they can't be read while an entry that takes several steps is partly applied.
       if (stateMachine.isUnfinished && readsLeases) return undefined;
-      const reports: (ReaderReport | AnswerFailedReport)[] = [];
-      const executor = new ReadAnswers(this.options, {
+      const reports: (ReaderReport | ResponseFailedReport)[] = [];
+      const executor = new ReadExecutor(this.options, {
         state: { stateMachine },
         encoder: this.#encoder,
         reports: { tell: (report) => void reports.push(report) },
         clock: this.dependencies.clock,
       });
-      executor.answer(message);
+      executor.respond(message);
       executor.pause(); // the applier answers a sorted range that takes several steps
       // The engine shows the newest version of each row, so the rows are consistent only if nothing was applied meanwhile. The marker of an unfinished entry is read before the position, because the batch that removes the marker also changes the position.
       if (isUnfinished(view) !== stateMachine.isUnfinished || loadPosition(view).index !== index) continue;

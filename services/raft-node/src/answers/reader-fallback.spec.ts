@@ -30,7 +30,7 @@ function build() {
         data: new Uint8Array(1),
         chain: 0,
       } as const;
-      reads.tell({ kind: "apply", raftTerm: TERM, entries: [entry], answered: [] });
+      reads.tell({ kind: "apply", raftTerm: TERM, entries: [entry], awaited: [] });
     },
     ask(id: number, minIndex = 0): void {
       const request = new Uint8Array(1);
@@ -39,7 +39,7 @@ function build() {
   };
 }
 
-function answerTo(id: number): ApplierReport {
+function responseTo(id: number): ApplierReport {
   return { kind: "read-answer", id, bytes: new Uint8Array(0), index: 0 };
 }
 
@@ -81,7 +81,7 @@ describe("ReaderFallback", () => {
     apply();
     ask(1);
     time.advance(1);
-    reads.heard(answerTo(1));
+    reads.heard(responseTo(1));
     ask(2);
     time.advance(APPLIER_SILENCE_MS);
     ask(3);
@@ -118,7 +118,7 @@ describe("ReaderFallback", () => {
     ask(1);
     ask(2);
     time.advance(APPLIER_SILENCE_MS / 2);
-    reads.heard(answerTo(1));
+    reads.heard(responseTo(1));
     time.advance(APPLIER_SILENCE_MS / 2);
     expect(lateIds()).toEqual([]);
     time.advance(APPLIER_SILENCE_MS);
@@ -128,7 +128,7 @@ describe("ReaderFallback", () => {
   it("does not take a report for silence that waits behind the timer", () => {
     const { apply, ask, reads, lateIds, time } = build();
     apply();
-    time.setTimer(APPLIER_SILENCE_MS, () => time.post(() => reads.heard(answerTo(1))));
+    time.setTimer(APPLIER_SILENCE_MS, () => time.post(() => reads.heard(responseTo(1))));
     ask(1);
     ask(2);
     time.advance(APPLIER_SILENCE_MS);

@@ -16,7 +16,7 @@ import {
 import {
   decodeFeedBatch,
   decodeHistoryResponse,
-  decodeNodeAnswer,
+  decodeNodeResponse,
   encodeCommandBatch,
   encodeHistoryRequest,
   encodeReadRequest,
@@ -56,7 +56,7 @@ function build(place = new MemoryStatePlace<StateColumn>(STATE_COLUMNS), crashes
       largeSliceBytesMax: 200,
       sliceRowsMax: 5,
       mayHaveAppliedUpTo: 0,
-      firstAnswerId: 1n,
+      firstResponseId: 1n,
       ...memory,
     },
     { state, snapshots, marks: new MemoryHoldMarks(), crashes, ...shared },
@@ -86,8 +86,8 @@ function apply(
   indexes: readonly number[] = [],
   answerAs?: MemberId,
 ): void {
-  const answered = indexes.map((index) => ({ index: index as LogIndex, answerAs }));
-  actor.receive({ kind: "apply", raftTerm: TERM, entries, answered });
+  const responded = indexes.map((index) => ({ index: index as LogIndex, answerAs }));
+  actor.receive({ kind: "apply", raftTerm: TERM, entries, awaited: responded });
 }
 
 function read(actor: ApplierActor, id: number, minIndex: number, key: string): void {
@@ -145,11 +145,11 @@ describe("ApplierActor", () => {
     actor.turnEnded();
     expect(kinds(reports)).toEqual(["answers", "applied"]);
     expect(disk.unsyncedBatches).toBe(1);
-    const [answers, applied] = reports;
+    const [responses, applied] = reports;
     expect(applied).toMatchObject({ position: { index: 3, term: 3, revision: 5 } });
-    if (answers?.kind !== "answers") throw new Error("no answers");
-    expect(answers.answers.map(({ index, term }) => [index, term])).toEqual([[2, 3]]);
-    const response = decodeNodeAnswer(answers.answers[0]!.bytes);
+    if (responses?.kind !== "answers") throw new Error("no answers");
+    expect(responses.responses.map(({ index, term }) => [index, term])).toEqual([[2, 3]]);
+    const response = decodeNodeResponse(responses.responses[0]!.bytes);
     if (response.kind !== "results") throw new Error("no results");
     const revisions = response.results.map((result) => {
       if (!result.ok) throw new Error("a put failed");
@@ -159,7 +159,7 @@ describe("ApplierActor", () => {
   });
 
   it("reads no large value for a write while earlier responses wait with theirs", () => {
-    const { actor, reports, state } = build(undefined, undefined, { applyAnswerBytes: 2_000_000 });
+    const { actor, reports, state } = build(undefined, undefined, { applyResponseBytes: 2_000_000 });
     const reading = (key: string): RawCommand => {
       const success = [{ requestRange: { key: utf8(key) } }, { requestPut: { key: utf8("other") } }];
       return { kind: "txn", bytes: etcdserverpb.TxnRequest.encode({ success }).finish() };
@@ -169,10 +169,10 @@ describe("ApplierActor", () => {
       const index = state.stateMachine.position.index + 1;
       apply(actor, [entry(index, commands)], [index]);
       actor.turnEnded();
-      const { answers } = reports.findLast((report) => report.kind === "answers")!;
-      const answer = decodeNodeAnswer(answers[0]!.bytes);
-      if (answer.kind !== "results" || !answer.results[0]?.ok) throw new Error("no results");
-      return answer.results[0].large;
+      const { responses } = reports.findLast((report) => report.kind === "answers")!;
+      const response = decodeNodeResponse(responses[0]!.bytes);
+      if (response.kind !== "results" || !response.results[0]?.ok) throw new Error("no results");
+      return response.results[0].large;
     };
     write(put("large", "x".repeat(1_130_000)), put("medium", "x".repeat(100_000)), put("small", "x"));
 
@@ -185,7 +185,7 @@ describe("ApplierActor", () => {
   });
 
   it("reads no large value for a write whose gateway wants to fetch it later", () => {
-    const { actor, reports } = build(undefined, undefined, { applyAnswerBytes: 2_000_000 });
+    const { actor, reports } = build(undefined, undefined, { applyResponseBytes: 2_000_000 });
     const bytes = etcdserverpb.PutRequest.encode({
       key: utf8("k"),
       ignoreValue: true,
@@ -194,10 +194,10 @@ describe("ApplierActor", () => {
     apply(actor, [entry(1, [put("k", "x".repeat(100_000))])]);
     const isUnread = [false, true].map((leavesUnread, at) => {
       const entries = [entry(2 + at, [{ kind: "put", bytes }])];
-      const answered = [{ index: entries[0]!.index, answerAs: undefined, leavesUnread }];
-      actor.receive({ kind: "apply", raftTerm: entries[0]!.term, entries, answered });
+      const responded = [{ index: entries[0]!.index, answerAs: undefined, leavesUnread }];
+      actor.receive({ kind: "apply", raftTerm: entries[0]!.term, entries, awaited: responded });
       actor.turnEnded();
-      return reports.findLast((report) => report.kind === "answers")!.answers[0]!.bytes.length < 1000;
+      return reports.findLast((report) => report.kind === "answers")!.responses[0]!.bytes.length < 1000;
     });
     expect(isUnread).toEqual([false, true]);
   });
@@ -206,7 +206,7 @@ describe("ApplierActor", () => {
     const success = Array.from({ length: 4 }, () => ({ requestRange: { key: utf8("large") } }));
     const reading: RawCommand = { kind: "txn", bytes: etcdserverpb.TxnRequest.encode({ success }).finish() };
     /** Entries 2 to 6 each read half of what a batch may hold. */
-    const turn = (answered: readonly number[], failsAt?: number) => {
+    const turn = (responded: readonly number[], failsAt?: number) => {
       const { actor, reports, state } = build();
       apply(actor, [entry(1, [put("large", "v".repeat(BATCH_COST_MAX.bytes / 8))])]);
       actor.turnEnded();
@@ -224,28 +224,28 @@ describe("ApplierActor", () => {
         apply(
           actor,
           indexes.map((index) => entry(index, [reading])),
-          answered.filter((index) => indexes.includes(index)),
+          responded.filter((index) => indexes.includes(index)),
         );
       actor.turnEnded();
       return {
         ends: reports.flatMap((report) => (report.kind === "applied" ? report.position.index : [])),
-        answers: reports.flatMap((report) =>
-          report.kind === "answers" ? report.answers.map(({ index }) => index) : [],
+        responses: reports.flatMap((report) =>
+          report.kind === "answers" ? report.responses.map(({ index }) => index) : [],
         ),
       };
     };
     const all = [2, 3, 4, 5, 6];
 
     it("writes several batches, and answers each entry once", () => {
-      expect(turn(all)).toEqual({ ends: [3, 5, 6], answers: all });
+      expect(turn(all)).toEqual({ ends: [3, 5, 6], responses: all });
     });
 
     it("tries only the rest again after a later batch has failed", () => {
-      expect(turn(all, 4)).toEqual({ ends: [3, 4, 5, 6], answers: all });
+      expect(turn(all, 4)).toEqual({ ends: [3, 4, 5, 6], responses: all });
     });
 
     it("reads nothing for responses that nobody waits for", () => {
-      expect(turn([4])).toEqual({ ends: [6], answers: [4] });
+      expect(turn([4])).toEqual({ ends: [6], responses: [4] });
     });
   });
 
@@ -335,7 +335,7 @@ describe("ApplierActor", () => {
     actor.turnEnded();
     const result = reports.at(-1);
     if (result?.kind !== "read-answer") throw new Error("no result");
-    const response = decodeNodeAnswer(result.bytes);
+    const response = decodeNodeResponse(result.bytes);
     if (response.kind !== "results" || !response.results[0]?.ok) throw new Error("no results");
     expect(result.id).toBe(7);
     expect(etcdserverpb.RangeResponse.decode(response.results[0].bytes).kvs[0]?.value).toEqual(
@@ -348,10 +348,10 @@ describe("ApplierActor", () => {
     apply(actor, [entry(1, [put("a", "1")])], [1], 7n as MemberId);
     apply(actor, [entry(2, [put("a", "2")])], [2]);
     actor.turnEnded();
-    const [answers] = reports;
-    if (answers?.kind !== "answers") throw new Error("no answers");
-    const named = answers.answers.map(({ bytes: response }) => {
-      const decoded = decodeNodeAnswer(response);
+    const [responses] = reports;
+    if (responses?.kind !== "answers") throw new Error("no answers");
+    const named = responses.responses.map(({ bytes: response }) => {
+      const decoded = decodeNodeResponse(response);
       if (decoded.kind !== "results" || !decoded.results[0]?.ok) throw new Error("no results");
       return etcdserverpb.PutResponse.decode(decoded.results[0].bytes).header?.memberId;
     });
@@ -366,7 +366,7 @@ describe("ApplierActor", () => {
     actor.turnEnded();
     const result = reports.at(-1);
     if (result?.kind !== "read-answer") throw new Error("no result");
-    const response = decodeNodeAnswer(result.bytes);
+    const response = decodeNodeResponse(result.bytes);
     if (response.kind !== "results" || !response.results[0]?.ok) throw new Error("no results");
     const { header } = etcdserverpb.RangeResponse.decode(response.results[0].bytes);
     expect(String(header?.memberId)).toBe("8");
@@ -376,10 +376,10 @@ describe("ApplierActor", () => {
     const { actor, reports } = build();
     apply(actor, [entry(1, Uint8Array.of(0xff))], [1]);
     actor.turnEnded();
-    const [answers, applied] = reports;
+    const [responses, applied] = reports;
     expect(applied).toMatchObject({ position: { index: 1, revision: 1 } });
-    if (answers?.kind !== "answers") throw new Error("no answers");
-    expect(decodeNodeAnswer(answers.answers[0]!.bytes)).toEqual({ kind: "results", results: [] });
+    if (responses?.kind !== "answers") throw new Error("no answers");
+    expect(decodeNodeResponse(responses.responses[0]!.bytes)).toEqual({ kind: "results", results: [] });
   });
 
   it("answers a physical compaction at once too, so that other writes in the batch do not wait", () => {
@@ -473,7 +473,7 @@ describe("an exception while one answer is made", () => {
     actor.turnEnded();
     const result = reports.at(-1);
     if (result?.kind !== "read-answer") throw new Error("no result");
-    expect(decodeNodeAnswer(result.bytes)).toMatchObject({
+    expect(decodeNodeResponse(result.bytes)).toMatchObject({
       results: [
         { ok: false, failure: { code: "internal", detail: "the answer could not be made: planted" } },
       ],

@@ -4,11 +4,11 @@ import type { ApplyResult, CommandOutcome, CommittedEntry, StateColumn } from "@
 import type { KeyValueBatch } from "@quorate/storage";
 import { contained } from "@quorate/telemetry";
 import { encodeReadResults, ResponseEncoder, type Result } from "@quorate/wire";
-import { answerFailed } from "../answers/answer-failure";
+import { reportResponseFailure } from "../answers/answer-failure";
 import type { ApplyCrashes } from "./apply-crashes";
 import { EntryApplier, type Applied, type ApplyMemory } from "./entry-applier";
 import type { HoldMarks } from "./hold-mark";
-import { AnswerEncoder, type AnswerFor } from "../answers/answer-encoder";
+import { ResultEncoder, type ResponseContext } from "../answers/answer-encoder";
 import { PartEncoder, type PartEncoderOptions } from "../answers/part-encoder";
 import type { BackgroundPace } from "../disk/background-pace";
 import { BackgroundWork, type BackgroundWorkOptions } from "./background-work";
@@ -18,16 +18,16 @@ import { revisionTraces } from "../watch-feed/revision-traces";
 import { KeptHistory } from "../watch-feed/kept-history";
 import { Scrub, StatePass } from "../disk/scrub";
 import { ThreadMeters } from "../meters/thread-meters";
-import { AnswerMemory } from "../answers/answer-memory";
-import { ReadAnswers, type ReadAnswersOptions } from "../answers/read-answers";
+import { ResponseBufferPool } from "../answers/answer-memory";
+import { ReadExecutor, type ReadExecutorOptions } from "../answers/read-answers";
 import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotHandler } from "../snapshots/snapshot-handler";
-import type { Answer, ApplierMessage, ApplierReport, ApplyMessage } from "../messages/applier-messages";
+import type { EntryResponse, ApplierMessage, ApplierReport, ApplyMessage } from "../messages/applier-messages";
 import { internalFailure } from "../messages/node-answers";
 
-export interface ApplierOptions extends ReadAnswersOptions, PartEncoderOptions, ApplyMemory {
+export interface ApplierOptions extends ReadExecutorOptions, PartEncoderOptions, ApplyMemory {
   /** The most bytes that the pool of response buffers keeps. See `MemoryBudget`. */
-  readonly keptAnswerBytes?: number;
+  readonly responsePoolBytes?: number;
   readonly clusterId: bigint;
   readonly memberId: MemberId;
   readonly background: BackgroundWorkOptions;
@@ -73,7 +73,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   readonly #entries: EntryApplier;
   /** The batch with which `#sync` writes the position. */
   #syncBatch: KeyValueBatch<StateColumn>;
-  readonly #resultEncoder: AnswerEncoder;
+  readonly #resultEncoder: ResultEncoder;
   readonly #parts: PartEncoder;
   #pendingApplies: ApplyMessage[] = [];
   #pendingReads: ReadMessage[] = [];
@@ -81,8 +81,8 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   readonly #retainedHistory: KeptHistory;
   readonly #background: BackgroundWork;
   readonly #cache: CacheKeeper;
-  readonly #bufferPool: AnswerMemory;
-  readonly #readExecutor: ReadAnswers;
+  readonly #bufferPool: ResponseBufferPool;
+  readonly #readExecutor: ReadExecutor;
   readonly #scrub: Scrub | undefined;
   #unsyncedEntries = 0;
   #unsyncedBytes = 0;
@@ -103,12 +103,12 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     } = dependencies;
     this.dependencies = { ...dependencies, meters, written };
     const applied = (batch: Applied): void => this.#onBatchApplied(batch);
-    const unsentAnswerBytes = (): number => this.#parts.heldBytes;
-    this.#entries = new EntryApplier(options, { ...this.dependencies, applied, unsentAnswerBytes });
+    const unsentResponseBytes = (): number => this.#parts.heldBytes;
+    this.#entries = new EntryApplier(options, { ...this.dependencies, applied, unsentResponseBytes });
     this.#syncBatch = state.store.batch();
     const encoder = new ResponseEncoder(options);
     this.#parts = new PartEncoder(options, { state, reports, clock });
-    this.#resultEncoder = new AnswerEncoder(encoder, this.#parts);
+    this.#resultEncoder = new ResultEncoder(encoder, this.#parts);
     const retainedHistory = new KeptHistory(clock);
     this.#retainedHistory = retainedHistory;
     this.#feed = new FeedSource({ state, reports, kept: retainedHistory });
@@ -120,11 +120,11 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       meters,
       encoder,
       kept: retainedHistory,
-      answers: this.#parts,
+      responses: this.#parts,
     });
     this.#cache = new CacheKeeper(dependencies);
-    this.#bufferPool = new AnswerMemory({ clock }, options.keptAnswerBytes);
-    this.#readExecutor = new ReadAnswers(options, {
+    this.#bufferPool = new ResponseBufferPool({ clock }, options.responsePoolBytes);
+    this.#readExecutor = new ReadExecutor(options, {
       state,
       reports,
       clock,
@@ -241,11 +241,11 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     const { reports } = this.dependencies;
     const { stateMachine } = this.dependencies.state;
     this.#background.applied();
-    const answers = this.#encodeResponses(messages, entries, result);
+    const responses = this.#encodeResponses(messages, entries, result);
     const pendingReports: ApplierReport[] = [];
     // The responses go first because clients wait for them. Encoding the events for the feed may take a while.
-    if (answers.length > 0 && this.#feed.hasEvents) reports.tell({ kind: "answers", answers });
-    else if (answers.length > 0) pendingReports.push({ kind: "answers", answers });
+    if (responses.length > 0 && this.#feed.hasEvents) reports.tell({ kind: "answers", responses });
+    else if (responses.length > 0) pendingReports.push({ kind: "answers", responses });
     const traces = contained("tracing", () => revisionTraces(messages, result.outcomes, before.revision));
     pushAll(pendingReports, this.#feed.batch(before, result, messages.at(-1)!.raftTerm, traces));
     const { position, condition } = stateMachine;
@@ -288,18 +288,18 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
 
   /** Answers one history request per turn, so that entries and reads wait for at most one. */
   #serveHistoryRequest(): void {
-    if (this.#feed.answerNext()) this.dependencies.clock.setTimer(0, () => this.turnEnded());
+    if (this.#feed.serveNextHistoryRequest()) this.dependencies.clock.setTimer(0, () => this.turnEnded());
   }
 
   #encodeResponses(
     messages: readonly ApplyMessage[],
     entries: readonly CommittedEntry[],
     { outcomes, costs }: ApplyResult,
-  ): Answer[] {
-    const responses: Answer[] = [];
+  ): EntryResponse[] {
+    const responses: EntryResponse[] = [];
     let entryOffset = 0;
     for (const message of messages) {
-      const pendingByIndex = new Map(message.answered.map((pending) => [pending.index, pending]));
+      const pendingByIndex = new Map(message.awaited.map((pending) => [pending.index, pending]));
       for (const entry of message.entries) {
         const { commands } = entries[entryOffset]!;
         if (commands.some((command) => command.kind === "compact")) this.#background.compact();
@@ -315,18 +315,18 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   }
 
   #encodeResponse(
-    context: AnswerFor,
+    context: ResponseContext,
     { index, term }: Entry,
     outcomes: readonly CommandOutcome[],
     costs: ApplyResult["costs"],
-  ): Answer {
+  ): EntryResponse {
     const results = outcomes.map((outcome): Result => {
       try {
         const result = this.#resultEncoder.outcome(outcome, context);
         const cost = costs?.get(outcome);
         return cost === undefined ? result : { ...result, cost };
       } catch (error) {
-        const detail = `the request was carried out, but ${answerFailed(this.dependencies.reports, "a write", error)}`;
+        const detail = `the request was carried out, but ${reportResponseFailure(this.dependencies.reports, "a write", error)}`;
         return internalFailure(detail);
       }
     });
@@ -347,7 +347,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     const { state, reports } = this.dependencies;
     switch (message.kind) {
       case "read":
-        return this.#readExecutor.answer(message);
+        return this.#readExecutor.respond(message);
       case "lease-list":
         return reports.tell({ kind: "lease-list", term: message.term, leases: state.stateMachine.leases() });
       case "lease-keys": {
@@ -364,7 +364,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     try {
       this.#read(message);
     } catch (error) {
-      answerFailed(this.dependencies.reports, `a ${message.kind} request`, error);
+      reportResponseFailure(this.dependencies.reports, `a ${message.kind} request`, error);
     }
   }
 

@@ -4,7 +4,7 @@ import { etcdserverpb, saturatingNumber } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type Command, type StateColumn } from "@quorate/state-machine";
 import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
-import { decodeCommand, decodeNodeAnswer, ResponseEncoder, type MaintenanceQuery } from "@quorate/wire";
+import { decodeCommand, decodeNodeResponse, ResponseEncoder, type MaintenanceQuery } from "@quorate/wire";
 import { QueueCensus } from "../disk/queue-census";
 import { ThreadMeters } from "../meters/thread-meters";
 import { BackgroundPace } from "../disk/background-pace";
@@ -21,7 +21,7 @@ class Bench {
   stateMachine: StateMachine;
   readonly reports: Parameters<BackgroundWorkDependencies["reports"]["tell"]>[0][] = [];
   readonly work: BackgroundWork;
-  readonly answers = { neededRevision: Infinity };
+  readonly responses = { neededRevision: Infinity };
   /** How often a step has followed without a rest. Such a step takes as long as a rest here, so that a spec can come between two. */
   promptSteps = 0;
   readonly background = new BackgroundPace(
@@ -43,7 +43,7 @@ class Bench {
       { stepWork: 4, stepPauseMs: PAUSE_MS, pace },
       {
         state: this,
-        answers: this.answers,
+        responses: this.responses,
         encoder: new ResponseEncoder({ clusterId: 1n, memberId: 2n }),
         reports: { tell: (report) => void this.reports.push(report) },
         clock: this.time,
@@ -86,18 +86,18 @@ class Bench {
   }
 
   /** The response to a request: bytes, or an error. */
-  answer(id: number): Uint8Array | string | undefined {
+  respond(id: number): Uint8Array | string | undefined {
     const results = this.reports.filter((report) => report.kind === "maintenance-answer");
     const report = results.find((each) => each.id === id);
     if (report === undefined) return undefined;
-    const answer = decodeNodeAnswer(report.bytes);
-    if (answer.kind === "refused") return answer.refusal.reason;
-    const [result] = answer.results;
+    const response = decodeNodeResponse(report.bytes);
+    if (response.kind === "refused") return response.refusal.reason;
+    const [result] = response.results;
     return result!.ok ? result!.bytes : result!.failure.code;
   }
 
   hash(id: number): { hash: number; compacted: number; upTo: number } | undefined {
-    const bytes = this.answer(id);
+    const bytes = this.respond(id);
     if (!(bytes instanceof Uint8Array)) return undefined;
     const { hash, compactRevision, hashRevision } = etcdserverpb.HashKVResponse.decode(bytes);
     return { hash, compacted: saturatingNumber(compactRevision), upTo: saturatingNumber(hashRevision) };
@@ -129,7 +129,7 @@ describe("BackgroundWork", () => {
     expect([hash, paced.historyRows > 0, other.historyRows]).toEqual([otherHash ?? "a hash", true, 0]);
     const waiter = paced.awaitCompacted(21);
     paced.time.advance(100);
-    expect([paced.answer(waiter), paced.historyRows]).toEqual([new Uint8Array(0), 0]);
+    expect([paced.respond(waiter), paced.historyRows]).toEqual([new Uint8Array(0), 0]);
   });
 
   it("compacts in small steps with pauses, and then answers the waiting requests", () => {
@@ -137,7 +137,7 @@ describe("BackgroundWork", () => {
     const waiter = bench.awaitCompacted(21);
     bench.compact(21);
     const seen: number[] = [];
-    while (bench.answer(waiter) === undefined) {
+    while (bench.respond(waiter) === undefined) {
       seen.push(bench.historyRows);
       bench.time.advance(PAUSE_MS);
     }
@@ -162,14 +162,14 @@ describe("BackgroundWork", () => {
 
   it("doesn't spin on an idle member while a response holds the compaction up", () => {
     const bench = new Bench().overwrite(20);
-    bench.answers.neededRevision = 3;
+    bench.responses.neededRevision = 3;
     bench.compact(21);
     bench.time.advance(1000);
     bench.promptSteps = 0;
     bench.time.advance(1000);
     expect([bench.promptSteps, bench.stateMachine.physicallyCompacted]).toEqual([0, 3]);
 
-    bench.answers.neededRevision = Infinity;
+    bench.responses.neededRevision = Infinity;
     bench.time.advance(1000);
     expect(bench.stateMachine.physicallyCompacted).toBe(21);
   });
@@ -193,7 +193,7 @@ describe("BackgroundWork", () => {
     const waiter = bench.awaitCompacted(6);
     bench.compact(6);
     bench.time.advance(1000);
-    expect(bench.answer(waiter)).toHaveLength(0);
+    expect(bench.respond(waiter)).toHaveLength(0);
     expect(bench.disk.unsyncedBatches).toBe(0);
   });
 
@@ -201,7 +201,7 @@ describe("BackgroundWork", () => {
     const bench = new Bench().overwrite(5);
     bench.compact(6);
     bench.time.advance(1000);
-    expect(bench.answer(bench.awaitCompacted(4))).toHaveLength(0);
+    expect(bench.respond(bench.awaitCompacted(4))).toHaveLength(0);
   });
 
   it("goes on after a restart", () => {
@@ -226,7 +226,7 @@ describe("BackgroundWork", () => {
     bench.time.advance(10_000);
     expect(bench.hash(before)).toMatchObject({ compacted: -1, upTo: 21 });
     expect(bench.hash(after)).toMatchObject({ compacted: 15, upTo: 21 });
-    expect(bench.answer(whole)).toBeInstanceOf(Uint8Array);
+    expect(bench.respond(whole)).toBeInstanceOf(Uint8Array);
     expect(bench.historyRows).toBe(6);
 
     const calm = new Bench().overwrite(20);
@@ -240,15 +240,15 @@ describe("BackgroundWork", () => {
     bench.compact(4);
     const ids = [3, 4, 7].map((revision) => bench.ask({ kind: "hash-kv", revision: revision as Revision }));
     bench.time.advance(1000);
-    expect(bench.answer(ids[0]!)).toBe("compacted");
+    expect(bench.respond(ids[0]!)).toBe("compacted");
     expect(bench.hash(ids[1]!)).toBeDefined();
-    expect(bench.answer(ids[2]!)).toBe("future-revision");
+    expect(bench.respond(ids[2]!)).toBe("future-revision");
   });
 
   it("refuses hashes beyond the limit, and gives up hashes whose time is over", () => {
     const bench = new Bench().overwrite(100);
     const ids = Array.from({ length: 9 }, () => bench.ask({ kind: "hash-kv", revision: 0 as Revision }, 50));
-    expect(bench.answer(ids.at(-1)!)).toBe("overloaded");
+    expect(bench.respond(ids.at(-1)!)).toBe("overloaded");
     bench.time.advance(500);
     expect(bench.reports).toHaveLength(9);
     const last = bench.ask({ kind: "hash-kv", revision: 0 as Revision });
@@ -284,9 +284,9 @@ describe("BackgroundWork", () => {
     const bench = new Bench().overwrite(2);
     const waiter = bench.awaitCompacted(100, 500);
     bench.time.advance(499);
-    expect(bench.answer(waiter)).toBeUndefined();
+    expect(bench.respond(waiter)).toBeUndefined();
     bench.time.advance(1);
-    expect(bench.answer(waiter)).toBe("internal");
+    expect(bench.respond(waiter)).toBe("internal");
   });
 
   it("answers a request whose hash can't begin, and goes on with the next request", () => {
@@ -296,8 +296,8 @@ describe("BackgroundWork", () => {
     });
     const [failed, next] = [bench.ask({ kind: "hash" }), bench.ask({ kind: "hash" })];
     bench.time.advance(1000);
-    expect(bench.answer(failed)).toBe("internal");
-    expect(bench.answer(next)).toBeInstanceOf(Uint8Array);
+    expect(bench.respond(failed)).toBe("internal");
+    expect(bench.respond(next)).toBeInstanceOf(Uint8Array);
   });
 });
 

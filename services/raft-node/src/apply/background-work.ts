@@ -2,9 +2,9 @@ import { type ActorRef, assertNever, type Clock, EMPTY_BYTES, type Timer, utf8 }
 import type { HashRun, Revision } from "@quorate/mvcc";
 import type { Term } from "@quorate/raft";
 import { failureOf, type ResponseEncoder, type Result } from "@quorate/wire";
-import { answerFailed } from "../answers/answer-failure";
+import { reportResponseFailure } from "../answers/answer-failure";
 import type {
-  AnswerFailedReport,
+  ResponseFailedReport,
   ApplierMessage,
   CompactionReport,
   MaintenanceReport,
@@ -16,7 +16,7 @@ import type { ThreadMeters } from "../meters/thread-meters";
 import type { AppliedState } from "../disk/applied-state";
 import type { KeptHistory } from "../watch-feed/kept-history";
 import { KeyCounting } from "./key-counting";
-import { answerWith, internalFailure, refusal, TOO_LATE } from "../messages/node-answers";
+import { encodeResults, internalFailure, refusal, TOO_LATE } from "../messages/node-answers";
 
 export interface BackgroundWorkOptions {
   /** The most work in one step, in rows of ordinary size. */
@@ -37,8 +37,8 @@ export interface BackgroundWorkDependencies {
   /** The history that is retained for fan-outs, which compaction must not delete yet. Default: none. */
   readonly kept?: Pick<KeptHistory, "compactRevision">;
   /** The large responses that still read history. Default: there are none. */
-  readonly answers?: { readonly neededRevision: number };
-  readonly reports: ActorRef<CompactionReport | MaintenanceReport | AnswerFailedReport>;
+  readonly responses?: { readonly neededRevision: number };
+  readonly reports: ActorRef<CompactionReport | MaintenanceReport | ResponseFailedReport>;
   readonly clock: Clock;
   readonly background: BackgroundPace;
   readonly meters: Pick<ThreadMeters, "keysCounted">;
@@ -103,7 +103,7 @@ export class BackgroundWork {
     this.#usage = new UsageQueries({
       state,
       clock,
-      failed: (error) => answerFailed(reports, "the size of a prefix", error),
+      failed: (error) => reportResponseFailure(reports, "the size of a prefix", error),
     });
     this.#isCompacting = true; // the first step finds out whether a compaction was interrupted
     this.#schedule();
@@ -137,7 +137,7 @@ export class BackgroundWork {
     this.#isPaused = false;
     this.#keyCounting.resume();
     this.compact();
-    this.#answerWaiters();
+    this.#respondToWaiters();
   }
 
   ask(message: MaintenanceMessage): void {
@@ -147,11 +147,11 @@ export class BackgroundWork {
       case "compacted": {
         const timeout = this.dependencies.clock.setTimer(timeoutMs, () => {
           this.#waiters.delete(waiter);
-          this.#answer(id, TOO_LATE);
+          this.#respond(id, TOO_LATE);
         });
         const waiter: CompactionWaiter = { id, revision: query.revision, timeout };
         this.#waiters.add(waiter);
-        this.#answerWaiters();
+        this.#respondToWaiters();
         return this.#schedule();
       }
       case "hash":
@@ -161,7 +161,7 @@ export class BackgroundWork {
         this.#hashQueue.push({ message: { ...message, query }, deadline });
         return this.#schedule();
       case "usage": {
-        const isAdded = this.#usage.add({ ...query, deadline, answer: (result) => this.#answer(id, result) });
+        const isAdded = this.#usage.add({ ...query, deadline, respond: (result) => this.#respond(id, result) });
         return isAdded ? this.#schedule() : this.#refuse(message);
       }
       case "queues":
@@ -177,12 +177,12 @@ export class BackgroundWork {
     if (this.#isPaused || state.stateMachine.keyCount === undefined || state.stateMachine.isUnfinished)
       return this.#refuse(message);
     try {
-      this.#answer(message.id, {
+      this.#respond(message.id, {
         ok: true,
         bytes: utf8(JSON.stringify(state.queues.count(state.stateMachine))),
       });
     } catch (error) {
-      this.#answer(message.id, internalFailure(answerFailed(reports, "the jobs of queues", error)));
+      this.#respond(message.id, internalFailure(reportResponseFailure(reports, "the jobs of queues", error)));
     }
   }
 
@@ -229,7 +229,7 @@ export class BackgroundWork {
     try {
       this.#hashStep(job);
     } catch (error) {
-      const detail = answerFailed(this.dependencies.reports, "a hash", error);
+      const detail = reportResponseFailure(this.dependencies.reports, "a hash", error);
       this.#endHash(job, internalFailure(detail));
     }
   }
@@ -242,20 +242,20 @@ export class BackgroundWork {
       this.#compactionStep(work);
       this.#pace?.stepped(startedAt, clock.now());
     } catch (error) {
-      answerFailed(this.dependencies.reports, "a step of compaction", error);
+      reportResponseFailure(this.dependencies.reports, "a step of compaction", error);
       this.#isCompacting = false;
       this.dependencies.state.reload(); // the step has updated counters in memory, but not in the store
     }
   }
 
   #compactionStep(work: number): void {
-    const { state, reports, kept, answers } = this.dependencies;
+    const { state, reports, kept, responses } = this.dependencies;
     const { stateMachine, store } = state;
     const before = stateMachine.physicallyCompacted;
     const { compactRevision } = stateMachine.position;
     const upTo = Math.min(
       kept?.compactRevision ?? compactRevision,
-      answers?.neededRevision ?? Infinity,
+      responses?.neededRevision ?? Infinity,
     ) as Revision;
     this.#isCompactionBlocked = before >= upTo && upTo < compactRevision;
     if (this.#isCompactionBlocked) return;
@@ -268,16 +268,16 @@ export class BackgroundWork {
       const { condition, physicallyCompacted: freedRevision } = stateMachine;
       reports.tell({ kind: "store-compacted", condition, freedRevision });
     }
-    this.#answerWaiters();
+    this.#respondToWaiters();
   }
 
-  #answerWaiters(): void {
+  #respondToWaiters(): void {
     if (this.#isPaused) return;
     for (const waiter of this.#waiters) {
       if (waiter.revision > this.dependencies.state.stateMachine.physicallyCompacted) continue;
       this.#waiters.delete(waiter);
       waiter.timeout.cancel();
-      this.#answer(waiter.id, { ok: true, bytes: EMPTY_BYTES });
+      this.#respond(waiter.id, { ok: true, bytes: EMPTY_BYTES });
     }
   }
 
@@ -294,7 +294,7 @@ export class BackgroundWork {
   #endHash(job: HashJob, result: Result): void {
     this.#runningHash?.run[Symbol.dispose]();
     this.#runningHash = undefined;
-    this.#answer(job.message.id, result);
+    this.#respond(job.message.id, result);
   }
 
   /** @returns `undefined` if the request was answered at once. */
@@ -310,7 +310,7 @@ export class BackgroundWork {
     const started =
       query.kind === "hash-kv" ? stateMachine.hashKv(query.revision) : stateMachine.hashState(query.revision);
     if (!started.ok) {
-      this.#answer(id, { ok: false, failure: failureOf(started.error) });
+      this.#respond(id, { ok: false, failure: failureOf(started.error) });
       return undefined;
     }
     const { run, upTo, at } = started;
@@ -320,8 +320,8 @@ export class BackgroundWork {
     return { run, job, encode };
   }
 
-  #answer(id: number, result: Result): void {
-    const bytes = answerWith([result]);
+  #respond(id: number, result: Result): void {
+    const bytes = encodeResults([result]);
     this.dependencies.reports.tell({ kind: "maintenance-answer", id, bytes });
   }
 

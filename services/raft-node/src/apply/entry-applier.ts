@@ -54,7 +54,7 @@ export interface Applied {
 /** The memory limits for applying entries. See `MemoryBudget`. Default: no limits. */
 export interface ApplyMemory {
   readonly applyStepBytes?: number;
-  readonly applyAnswerBytes?: number;
+  readonly applyResponseBytes?: number;
 }
 
 export interface EntryApplierOptions extends ApplyMemory {
@@ -72,7 +72,7 @@ export interface EntryApplierDependencies {
   readonly reports: ActorRef<ApplyFailureReport>;
   readonly applied: (applied: Applied) => void;
   /** Returns the bytes that responses which are not sent yet keep in memory. See `ApplyOptions`. */
-  readonly unsentAnswerBytes: () => number;
+  readonly unsentResponseBytes: () => number;
   readonly clock: Clock;
   readonly meters: ThreadMeters;
   /** Called after each step, and between the batches of one turn. No timer can run meanwhile, so the callback must trigger garbage collection if it is needed. */
@@ -196,7 +196,7 @@ export class EntryApplier {
     const awaitedIndexes = new Set<number>();
     let leavesUnread = false;
     for (const message of allMessages)
-      for (const pending of message.answered) {
+      for (const pending of message.awaited) {
         awaitedIndexes.add(pending.index);
         leavesUnread ||= pending.leavesUnread === true;
       }
@@ -209,9 +209,9 @@ export class EntryApplier {
         decoded ??= this.#decode(allMessages);
         result = state.stateMachine.apply(decoded, this.#batch, {
           costMax: BATCH_COST_MAX,
-          answered: awaitedIndexes,
-          answerBytesMax: this.options.applyAnswerBytes,
-          unsentAnswerBytes: leavesUnread ? Infinity : this.dependencies.unsentAnswerBytes(),
+          awaitedIndexes,
+          responseBytesMax: this.options.applyResponseBytes,
+          unsentResponseBytes: leavesUnread ? Infinity : this.dependencies.unsentResponseBytes(),
           steps: this.#steps,
         });
       } catch (error) {
@@ -349,12 +349,12 @@ function splitAfter(messages: readonly ApplyMessage[], count: number): [ApplyMes
   const head = {
     ...splitMessage,
     entries: splitMessage.entries.slice(0, entriesLeft),
-    answered: splitMessage.answered.filter(({ index }) => index < firstTailIndex),
+    awaited: splitMessage.awaited.filter(({ index }) => index < firstTailIndex),
   };
   const tail = {
     ...splitMessage,
     entries: splitMessage.entries.slice(entriesLeft),
-    answered: splitMessage.answered.filter(({ index }) => index >= firstTailIndex),
+    awaited: splitMessage.awaited.filter(({ index }) => index >= firstTailIndex),
   };
   return [
     [...messages.slice(0, messageIndex), head],
@@ -363,11 +363,11 @@ function splitAfter(messages: readonly ApplyMessage[], count: number): [ApplyMes
 }
 
 /** Splits a message into one for each entry. */
-function splitByEntry({ raftTerm, entries, answered, kind }: ApplyMessage): ApplyMessage[] {
+function splitByEntry({ raftTerm, entries, awaited: responded, kind }: ApplyMessage): ApplyMessage[] {
   return entries.map((entry) => ({
     kind,
     raftTerm,
     entries: [entry],
-    answered: answered.filter(({ index }) => index === entry.index),
+    awaited: responded.filter(({ index }) => index === entry.index),
   }));
 }

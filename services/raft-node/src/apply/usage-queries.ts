@@ -9,7 +9,7 @@ export interface UsageQuery {
   readonly prefix: Uint8Array;
   readonly from: Uint8Array;
   readonly deadline: number;
-  readonly answer: (result: Result) => void;
+  readonly respond: (result: Result) => void;
 }
 
 interface RunningQuery extends UsageQuery {
@@ -49,13 +49,13 @@ export class UsageQueries {
     const query = this.#queries.shift();
     if (query === undefined) return;
     const { clock, failed } = this.dependencies;
-    if (clock.now() >= query.deadline) return query.answer(TOO_LATE);
+    if (clock.now() >= query.deadline) return query.respond(TOO_LATE);
     try {
       const usage = this.#advance(query, rowsMax);
       if (usage === undefined) this.#queries.push(query);
-      else query.answer({ ok: true, bytes: utf8(JSON.stringify(usage)) });
+      else query.respond({ ok: true, bytes: utf8(JSON.stringify(usage)) });
     } catch (error) {
-      query.answer(internalFailure(failed(error)));
+      query.respond(internalFailure(failed(error)));
     }
   }
 

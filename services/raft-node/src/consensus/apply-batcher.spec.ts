@@ -2,9 +2,9 @@ import { VirtualTime } from "@quorate/base";
 import type { ApplierMessage } from "../messages/applier-messages";
 import { APPLY_HOLD_MS, ApplyBatcher } from "./apply-batcher";
 
-function apply(index: number, { type = "command", bytes = 1, isAnswered = false } = {}): ApplierMessage {
+function apply(index: number, { type = "command", bytes = 1, isAnswered: hasResponse = false } = {}): ApplierMessage {
   const entries = [{ index, term: 1, type, chain: 0, data: new Uint8Array(bytes) }];
-  return { kind: "apply", raftTerm: 1, entries, answered: isAnswered ? [{ index }] : [] } as never;
+  return { kind: "apply", raftTerm: 1, entries, awaited: hasResponse ? [{ index }] : [] } as never;
 }
 
 /** Entry 1 has been applied just now, and entries 2 and 3 are held. */

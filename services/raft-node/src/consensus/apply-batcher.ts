@@ -47,8 +47,8 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
   }
 
   /** Whether the entries may be buffered: only commands that no client waits for. Other entries, such as a membership change, take effect in Raft only once they are applied. */
-  #canWait({ answered, entries }: ApplyMessage): boolean {
-    const isAwaited = answered.length > 0 || this.#isWatched || entries[0]!.index <= this.#awaitedIndex;
+  #canWait({ awaited: responded, entries }: ApplyMessage): boolean {
+    const isAwaited = responded.length > 0 || this.#isWatched || entries[0]!.index <= this.#awaitedIndex;
     return !isAwaited && entries.every(({ type }) => type === "command");
   }
 
@@ -75,6 +75,6 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
     if (entries.length === 0) return;
     this.#entries = [];
     this.#bytes = 0;
-    this.dependencies.applier.tell({ kind: "apply", raftTerm: this.#raftTerm, entries, answered: [] });
+    this.dependencies.applier.tell({ kind: "apply", raftTerm: this.#raftTerm, entries, awaited: [] });
   }
 }

@@ -20,9 +20,9 @@ class Leader {
     // Both have had a heartbeat, and B answers first.
     expect(this.ask()).toEqual([B, C]);
     this.time.advance(1);
-    this.answer(B);
+    this.respond(B);
     this.time.advance(1);
-    this.answer(C);
+    this.respond(C);
   }
 
   /** Begins a round. @returns Who is asked at once. */
@@ -37,7 +37,7 @@ class Leader {
     return this.#sent.splice(0).map(({ to }) => to);
   }
 
-  answer(from: MemberId): void {
+  respond(from: MemberId): void {
     this.saver.heard(from, [
       { kind: "heartbeat-response", term: TERM, round: this.#round, needsSnapshot: false },
     ]);
@@ -50,7 +50,7 @@ describe("HeartbeatSaver", () => {
     for (let round = 0; round < 30; round += 1) {
       expect(leader.ask()).toEqual([B]);
       leader.time.advance(1);
-      leader.answer(B);
+      leader.respond(B);
     }
     leader.time.advance(15);
     expect(leader.taken()).toEqual([]);
@@ -63,7 +63,7 @@ describe("HeartbeatSaver", () => {
     expect(leader.taken()).toEqual([]);
     leader.time.advance(1);
     expect(leader.taken()).toEqual([C]);
-    leader.answer(C);
+    leader.respond(C);
     expect(leader.ask()).toEqual([C]);
   });
 
@@ -72,7 +72,7 @@ describe("HeartbeatSaver", () => {
     const asked = Array.from({ length: 100 }, () => {
       leader.time.advance(3);
       const members = leader.ask();
-      leader.answer(B);
+      leader.respond(B);
       return members.includes(C);
     });
     const gaps = asked

@@ -16,7 +16,7 @@ class PeerLatency {
   /** When it was sent the first heartbeat that it has not answered. */
   waitingSince: Instant | undefined;
   sentAt: Instant = -Infinity;
-  answered = 0;
+  lastAckedRound = 0;
   /** The moving average of its response time. `undefined` until its first response. */
   #averageMs: number | undefined;
 
@@ -31,7 +31,7 @@ class PeerLatency {
   }
 
   heard(round: number, now: Instant): void {
-    this.answered = Math.max(this.answered, round);
+    this.lastAckedRound = Math.max(this.lastAckedRound, round);
     if (this.waitingSince === undefined) return;
     const tookMs = now - this.waitingSince;
     this.#averageMs = this.#averageMs === undefined ? tookMs : this.#averageMs + (tookMs - this.#averageMs) / 8;
@@ -98,7 +98,7 @@ export class HeartbeatSaver {
     for (const message of messages) {
       if (message.kind !== "heartbeat-response") continue;
       this.#latencyOf(from).heard(message.round, this.dependencies.clock.now());
-      this.#delayed.drop(({ message: delayed }) => delayed.kind === "heartbeat" && this.#isAnswered(delayed.round));
+      this.#delayed.drop(({ message: delayed }) => delayed.kind === "heartbeat" && this.#hasResponse(delayed.round));
     }
   }
 
@@ -112,8 +112,8 @@ export class HeartbeatSaver {
     return [...this.#otherVoters].sort((a, b) => expected(a) - expected(b)).slice(0, this.#acksNeeded);
   }
 
-  #isAnswered(round: number): boolean {
-    return this.#otherVoters.filter((member) => this.#latencyOf(member).answered >= round).length >= this.#acksNeeded;
+  #hasResponse(round: number): boolean {
+    return this.#otherVoters.filter((member) => this.#latencyOf(member).lastAckedRound >= round).length >= this.#acksNeeded;
   }
 
   #latencyOf(member: MemberId): PeerLatency {

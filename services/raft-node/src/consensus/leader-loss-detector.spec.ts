@@ -26,8 +26,8 @@ function start(memberId = B) {
     },
   );
   probe.changed({ role: "follower", term: TERM, leader: A });
-  const answer = (nobody: boolean): void => probes.shift()!.settled(nobody);
-  return { time, told, probes, probe, answer, heartbeats };
+  const respond = (nobody: boolean): void => probes.shift()!.settled(nobody);
+  return { time, told, probes, probe, respond, heartbeats };
 }
 
 describe("LeaderLossDetector", () => {
@@ -59,9 +59,9 @@ describe("LeaderLossDetector", () => {
     ["the first in line", B, 10],
     ["the next one", C, 50],
   ])("reports a leader without a subscription as lost, and campaigns: %s", (_, member, afterMs) => {
-    const { time, told, answer } = start(member);
+    const { time, told, respond } = start(member);
     time.advance(150);
-    answer(true);
+    respond(true);
     expect(told).toEqual([{ kind: "leader-lost", leader: A, term: TERM }]);
     time.advance(afterMs - 1);
     expect(told).toHaveLength(1);
@@ -70,9 +70,9 @@ describe("LeaderLossDetector", () => {
   });
 
   it("campaigns several times, in turn with the others, until a member asks for votes", () => {
-    const { time, told, answer, probe } = start();
+    const { time, told, respond, probe } = start();
     time.advance(150);
-    answer(true);
+    respond(true);
     probe.changed({ role: "follower", term: TERM, leader: undefined });
     time.advance(10 + 80 + 80);
     probe.changed({ role: "pre-candidate", term: TERM, leader: undefined });
@@ -85,9 +85,9 @@ describe("LeaderLossDetector", () => {
     ["the leader is back", TERM, A],
     ["somebody asks for votes", (TERM + 1) as Term, undefined],
   ])("stops campaigning once %s", (_, term, leader) => {
-    const { time, told, answer, probe } = start();
+    const { time, told, respond, probe } = start();
     time.advance(150);
-    answer(true);
+    respond(true);
     probe.changed({ role: "follower", term: TERM, leader: undefined });
     time.advance(10);
     probe.changed({ role: "follower", term, leader });
@@ -96,36 +96,36 @@ describe("LeaderLossDetector", () => {
   });
 
   it("does not campaign on a learner", () => {
-    const { time, told, answer, probe } = start(LEARNER);
+    const { time, told, respond, probe } = start(LEARNER);
     time.advance(150);
-    answer(true);
+    respond(true);
     probe.changed({ role: "follower", term: TERM, leader: undefined });
     time.advance(1000);
     expect(told).toEqual([{ kind: "leader-lost", leader: A, term: TERM }]);
   });
 
   it("keeps asking while the leader has a subscription, or the broker does not answer", () => {
-    const { time, told, probes, answer } = start();
+    const { time, told, probes, respond } = start();
     for (let asked = 0; asked < 10; asked += 1) {
       time.advance(150);
       expect(probes).toHaveLength(1);
-      answer(false);
+      respond(false);
     }
     expect(told).toEqual([]);
     time.advance(150);
-    answer(true);
+    respond(true);
     expect(told).toEqual([{ kind: "leader-lost", leader: A, term: TERM }]);
   });
 
   it("ignores the broker's response if a heartbeat came meanwhile, or another leader", () => {
-    const { time, told, probe, answer } = start();
+    const { time, told, probe, respond } = start();
     time.advance(150);
     probe.heard(A, [HEARTBEAT]);
-    answer(true);
+    respond(true);
     expect(told).toEqual([]);
     time.advance(150);
     probe.changed({ role: "follower", term: (TERM + 1) as Term, leader: C });
-    answer(true);
+    respond(true);
     expect(told).toEqual([]);
   });
 
@@ -147,9 +147,9 @@ describe("LeaderLossDetector", () => {
   });
 
   it("does nothing any more once it is stopped", () => {
-    const { time, told, probe, probes, answer } = start();
+    const { time, told, probe, probes, respond } = start();
     time.advance(150);
-    answer(true);
+    respond(true);
     probe.stop();
     time.advance(1000);
     expect(told).toHaveLength(1);

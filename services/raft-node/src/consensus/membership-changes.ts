@@ -12,7 +12,7 @@ import {
   type MembershipRequest,
 } from "@quorate/state-machine";
 import {
-  decodeNodeAnswer,
+  decodeNodeResponse,
   encodeMembershipEntry,
   type LeaderRefusal,
   type MembershipChangeRequest,
@@ -20,7 +20,7 @@ import {
 import type { Proposals } from "./proposals";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
 import { judgeReconfiguration } from "./reconfiguration-check";
-import { answerWith, refusal } from "../messages/node-answers";
+import { encodeResults, refusal } from "../messages/node-answers";
 
 export interface MembershipChangesOptions {
   readonly clusterId: bigint;
@@ -29,9 +29,9 @@ export interface MembershipChangesOptions {
 }
 
 /** The requester for the leader's own proposals, which need no response. */
-const NO_REQUESTER: Requester = { answer: () => undefined, span: undefined };
+const NO_REQUESTER: Requester = { respond: () => undefined, span: undefined };
 
-const SUCCESS_RESPONSE = answerWith([{ ok: true, bytes: EMPTY_BYTES }]);
+const SUCCESS_RESPONSE = encodeResults([{ ok: true, bytes: EMPTY_BYTES }]);
 
 /**
  * Passes changes of the membership and transfers of the leadership to Raft. Only a leader can do them. Other members
@@ -74,9 +74,9 @@ export class MembershipChanges {
     this.#proposedPreparation = { term, kind: change.kind };
     this.#propose({ changeId: 0n, change }, term, {
       ...NO_REQUESTER,
-      answer: (bytes) => {
-        const answer = decodeNodeAnswer(bytes);
-        if (answer.kind === "refused" || answer.results.some(({ ok }) => !ok)) this.#proposedPreparation = undefined;
+      respond: (bytes) => {
+        const response = decodeNodeResponse(bytes);
+        if (response.kind === "refused" || response.results.some(({ ok }) => !ok)) this.#proposedPreparation = undefined;
       },
     });
   }
@@ -104,7 +104,7 @@ export class MembershipChanges {
     if (order.kind === "move-leader") return this.#moveLeader(order.to, requester, view);
     // Other handlers answer requests about sites and the witness.
     if (order.kind === "site" || order.kind === "witness")
-      return requester.answer(refusal("malformed", view));
+      return requester.respond(refusal("malformed", view));
     const { change } = order.request;
     // Only the leader itself proposes these. "refound", "recover" and "failover" are written into the log of a stopped member.
     if (
@@ -116,18 +116,18 @@ export class MembershipChanges {
       change.kind === "recover" ||
       change.kind === "failover"
     )
-      return requester.answer(refusal("malformed", view));
+      return requester.respond(refusal("malformed", view));
     const status = this.dependencies.raft.status();
     if (status.role === "leader") {
       if (isOldVersion(this.#membership.clusterVersion) || owesJump(this.#membership))
-        return requester.answer(refusal("configuration-pending", view));
+        return requester.respond(refusal("configuration-pending", view));
       // A member that lags behind repeats this request. One more entry each time could keep it behind for ever.
-      if (change.kind === "publish" && isPublished(change, this.#membership)) return requester.answer(SUCCESS_RESPONSE);
+      if (change.kind === "publish" && isPublished(change, this.#membership)) return requester.respond(SUCCESS_RESPONSE);
       const { members } = this.#membership;
       const started = members.filter(({ clientUrls }) => clientUrls.length > 0).map(({ id }) => id);
       const unnamed = members.filter(({ name }) => name === "").map(({ id }) => id);
       const refusalReason = skipHealthCheck ? undefined : judgeReconfiguration(change, status, started, unnamed);
-      if (refusalReason !== undefined) return requester.answer(encodeFailure(refusalReason));
+      if (refusalReason !== undefined) return requester.respond(encodeFailure(refusalReason));
     }
     this.#propose(order.request, status.term, requester);
   }
@@ -154,18 +154,18 @@ export class MembershipChanges {
     this.#transfer(to, (outcome) => {
       switch (outcome) {
         case "done":
-          return requester.answer(SUCCESS_RESPONSE);
+          return requester.respond(SUCCESS_RESPONSE);
         case "not-leader":
-          return requester.answer(refusal("not-leader", view));
+          return requester.respond(refusal("not-leader", view));
         case "not-established":
-          return requester.answer(refusal("configuration-pending", view));
+          return requester.respond(refusal("configuration-pending", view));
         case "not-a-voter":
-          return requester.answer(encodeFailure("bad-transferee"));
+          return requester.respond(encodeFailure("bad-transferee"));
         case "not-caught-up":
         case "transferring":
         case "timed-out":
         case "another-leader":
-          return requester.answer(encodeFailure("transfer-failed"));
+          return requester.respond(encodeFailure("transfer-failed"));
       }
     });
   }
@@ -185,7 +185,7 @@ export class MembershipChanges {
 }
 
 function encodeFailure(code: LeaderRefusal): Uint8Array {
-  return answerWith([{ ok: false, failure: { code, detail: "" } }]);
+  return encodeResults([{ ok: false, failure: { code, detail: "" } }]);
 }
 
 /**

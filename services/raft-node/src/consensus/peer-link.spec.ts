@@ -129,8 +129,8 @@ describe("PeerLink", () => {
 
   it("asks the broker whether a member has a subscription, without a message for Raft", () => {
     const { time, network, a, b } = build();
-    const answers: boolean[] = [];
-    const probe = (): void => a.peer.probe(B, 100, (nobody) => answers.push(nobody));
+    const responses: boolean[] = [];
+    const probe = (): void => a.peer.probe(B, 100, (nobody) => responses.push(nobody));
     probe();
     time.advance(200); // a timeout proves nothing
     expect(b.heard).toEqual([{ kind: "peer", from: A, incarnation: 1, messages: [] }]);
@@ -141,7 +141,7 @@ describe("PeerLink", () => {
     network.crash(`node ${B}`);
     probe();
     time.advance(1);
-    expect(answers).toEqual([false, false, true]);
+    expect(responses).toEqual([false, false, true]);
   });
 
   it("reports each sender with its messages", () => {
@@ -163,8 +163,8 @@ describe("PeerLink", () => {
   it("adds the effect hash to heartbeat responses only", () => {
     const { time, a, b } = build();
     a.state.note = { effects: { index: 7, hash: 70 } };
-    const answer: Message = { kind: "heartbeat-response", term: 2 as Term, round: 1, needsSnapshot: false };
-    a.peer.send([{ to: B, message: answer }]);
+    const response: Message = { kind: "heartbeat-response", term: 2 as Term, round: 1, needsSnapshot: false };
+    a.peer.send([{ to: B, message: response }]);
     a.peer.send([{ to: B, message: HEARTBEAT }]);
     a.peer.note(B, { effectsWanted: 5 });
     time.advance(10);

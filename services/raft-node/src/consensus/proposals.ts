@@ -1,7 +1,7 @@
 import type { EntryId, LogIndex, RefusalReason, Term } from "@quorate/raft";
 import type { TraceContext } from "@quorate/telemetry";
 import type { RequestSteps } from "../meters/request-span";
-import type { Answer, PendingAnswer } from "../messages/applier-messages";
+import type { EntryResponse, PendingResponse } from "../messages/applier-messages";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
 import { refusal } from "../messages/node-answers";
 
@@ -41,7 +41,7 @@ export class Proposals {
     this.#submitted.delete(id);
     const sameIndex = this.#pending.get(index);
     const pending: PendingProposal = {
-      answer: requester.answer,
+      respond: requester.respond,
       span: requester.span,
       answerAs: requester.answerAs,
       leavesUnread: requester.leavesUnread,
@@ -77,12 +77,12 @@ export class Proposals {
     if (requester === undefined) return;
     this.#submitted.delete(id);
     requester.span?.end(`refused: ${reason}`);
-    requester.answer(encodeRefusal(reason, view));
+    requester.respond(encodeRefusal(reason, view));
   }
 
   /** Returns the entries that this member must answer, of those that are about to be applied. */
-  pendingAnswers(entries: readonly EntryId[]): PendingAnswer[] {
-    const pendingAnswers: PendingAnswer[] = [];
+  pendingResponses(entries: readonly EntryId[]): PendingResponse[] {
+    const pendingResponses: PendingResponse[] = [];
     for (const entry of entries) {
       const sameIndex = this.#pending.get(entry.index);
       if (sameIndex === undefined) continue;
@@ -93,10 +93,10 @@ export class Proposals {
         winner.span?.committed();
         if (sameIndex.length > 1) this.#pending.set(entry.index, [winner]);
         const { answerAs, leavesUnread } = winner;
-        pendingAnswers.push({ index: entry.index, answerAs, leavesUnread });
+        pendingResponses.push({ index: entry.index, answerAs, leavesUnread });
       }
     }
-    return pendingAnswers;
+    return pendingResponses;
   }
 
   /** Drops the proposals up to `index`, which a snapshot includes. Their outcome is not known here, so the senders get no response. */
@@ -109,7 +109,7 @@ export class Proposals {
   }
 
   /** Returns the trace of one of these proposals, if any is sampled. */
-  traceOf(proposals: readonly Pick<Answer, "index">[]): TraceContext | undefined {
+  traceOf(proposals: readonly Pick<EntryResponse, "index">[]): TraceContext | undefined {
     for (const { index } of proposals) {
       const context = this.#pending.get(index)?.at(-1)?.span?.context;
       if (context !== undefined) return context;
@@ -117,20 +117,20 @@ export class Proposals {
     return undefined;
   }
 
-  answered(answers: readonly Answer[]): void {
-    for (const { index, bytes } of answers) {
+  responded(responses: readonly EntryResponse[]): void {
+    for (const { index, bytes } of responses) {
       const winner = this.#pending.get(index)?.[0];
       if (winner === undefined) continue;
       this.#pending.delete(index);
       winner.span?.end(undefined);
-      winner.answer(bytes);
+      winner.respond(bytes);
     }
   }
 }
 
 function supersede(pending: PendingProposal): void {
   pending.span?.end("superseded");
-  pending.answer(refusal("superseded", { term: 0 as Term, leader: undefined }));
+  pending.respond(refusal("superseded", { term: 0 as Term, leader: undefined }));
 }
 
 /** Translates the reasons of the Raft core for the gateway. */

@@ -126,7 +126,7 @@ class Bench {
     const request = { key: new Uint8Array(1), value: new Uint8Array(valueBytes) };
     const bytes = etcdserverpb.PutRequest.encode(request).finish();
     const data = encodeCommandBatch([{ kind: "put", bytes }]);
-    const requester = { answer: () => undefined, span: undefined };
+    const requester = { respond: () => undefined, span: undefined };
     return { kind: "propose", expectedTerm: this.leadership!.term, data, requester };
   }
 

@@ -21,7 +21,7 @@ import type { LeaseKeeper } from "../leases/lease-keeper";
 import type { LogWriterMessage } from "../messages/log-writer-messages";
 import type { SpaceAlarm } from "../space/space-alarm";
 import type { ProposedEntry } from "../space/quota-margin";
-import type { Answer, ApplierMessage, ApplierReport } from "../messages/applier-messages";
+import type { EntryResponse, ApplierMessage, ApplierReport } from "../messages/applier-messages";
 import { refusal } from "../messages/node-answers";
 
 type SnapshotInstalledReport = Extract<ApplierReport, { kind: "snapshot-installed" }>;
@@ -120,8 +120,8 @@ export class RaftActor implements Actor<RaftMessage> {
   }
 
   /** Returns the trace of a proposal that is being answered, if one is sampled. */
-  traceOf(answers: readonly Answer[]): TraceContext | undefined {
-    return this.#proposals.traceOf(answers);
+  traceOf(responses: readonly EntryResponse[]): TraceContext | undefined {
+    return this.#proposals.traceOf(responses);
   }
 
   lacks(entry: EntryId): boolean {
@@ -197,9 +197,9 @@ export class RaftActor implements Actor<RaftMessage> {
       case "lease-keys":
         return lessor.handle(message);
       case "answers":
-        return this.#proposals.answered(message.answers);
+        return this.#proposals.responded(message.responses);
       case "read-answer":
-        return this.#reads.answered(message.id, message.bytes, message.index);
+        return this.#reads.responded(message.id, message.bytes, message.index);
       default:
         assertNever(message);
     }
@@ -271,7 +271,7 @@ export class RaftActor implements Actor<RaftMessage> {
     const { requester, expectedTerm, data, passesBacklog } = message;
     if (passesBacklog !== true && this.#lastIndexSentToApplier - this.#position.index > this.options.applyBacklogMax) {
       requester.span?.end("overloaded");
-      return requester.answer(refusal("overloaded", this.#leadership));
+      return requester.respond(refusal("overloaded", this.#leadership));
     }
     const alarm = this.dependencies.quota.entryBefore(data, expectedTerm);
     if (alarm !== undefined) this.#submitProposal(expectedTerm, alarm);
@@ -305,7 +305,7 @@ export class RaftActor implements Actor<RaftMessage> {
       return this.#reads.failed([id], "overloaded", this.#leadership);
     const { raft } = this.dependencies;
     if (this.#reads.size === 1 && this.#position.index >= raft.commit)
-      this.#reads.answerEarly(id, this.#leadership.term);
+      this.#reads.respondEarly(id, this.#leadership.term);
     raft.step({ kind: "read-index", id });
   }
 
@@ -340,8 +340,8 @@ export class RaftActor implements Actor<RaftMessage> {
         this.#lastIndexSentToApplier = entries[entries.length - 1]!.index;
         traces?.applyBegins(this.#lastIndexSentToApplier);
         lessor.handle({ kind: "committed", entries });
-        const answered = this.#proposals.pendingAnswers(entries);
-        return applier.tell({ kind: "apply", raftTerm: this.#leadership.term, entries, answered });
+        const responded = this.#proposals.pendingResponses(entries);
+        return applier.tell({ kind: "apply", raftTerm: this.#leadership.term, entries, awaited: responded });
       }
       case "compact":
         return logWriter.tell(effect);

@@ -24,7 +24,7 @@ interface EarlyRead {
   /** The id of the early request to the applier. It differs from `id`, under which the read may be sent again. Two threads may answer the early request, and the second response must not be taken for that of the repeated read. */
   readonly question: number;
   /** The early response, and the applied index of the state from which it was read. */
-  answer: { readonly bytes: Uint8Array; readonly index: number } | undefined;
+  response: { readonly bytes: Uint8Array; readonly index: number } | undefined;
 }
 
 /** Counts since the start. Each request is a batch of reads. */
@@ -66,7 +66,7 @@ export class Reads {
   open(request: Uint8Array, requester: Requester): number {
     const id = this.#takeId();
     this.#unconfirmed.set(id, {
-      answer: requester.answer,
+      respond: requester.respond,
       span: requester.span,
       request,
       since: this.dependencies.clock.now(),
@@ -79,10 +79,10 @@ export class Reads {
    *
    * @param id The only read that waits.
    */
-  answerEarly(id: number, raftTerm: Term): void {
+  respondEarly(id: number, raftTerm: Term): void {
     const { request } = this.#unconfirmed.get(id)!;
     const earlyRequestId = this.#takeId();
-    this.#early = { id, question: earlyRequestId, answer: undefined };
+    this.#early = { id, question: earlyRequestId, response: undefined };
     this.dependencies.applier.tell({
       kind: "read",
       id: earlyRequestId,
@@ -113,7 +113,7 @@ export class Reads {
       if (waiting.since < slowSince) this.counts.slow += 1;
       waiting.span?.committed();
       const reading = {
-        answer: waiting.answer,
+        respond: waiting.respond,
         span: waiting.span,
         request: waiting.request,
         minIndex: index,
@@ -134,7 +134,7 @@ export class Reads {
       if (this.#early?.id === id) this.#early = undefined;
       if (reason === "not-confirmed") this.counts.failed += 1;
       waiting.span?.end(reason);
-      waiting.answer(refusal(reason, view));
+      waiting.respond(refusal(reason, view));
     }
   }
 
@@ -142,7 +142,7 @@ export class Reads {
   serializable(request: Uint8Array, requester: Requester, raftTerm: Term): void {
     const id = this.#takeId();
     const reading = {
-      answer: requester.answer,
+      respond: requester.respond,
       span: requester.span,
       request,
       minIndex: 0 as LogIndex,
@@ -153,24 +153,24 @@ export class Reads {
   }
 
   /** @param index The last entry that the state of this response includes. */
-  answered(id: number, bytes: Uint8Array, index: number): void {
+  responded(id: number, bytes: Uint8Array, index: number): void {
     if (this.#early?.question === id) {
-      this.#early.answer = { bytes, index };
+      this.#early.response = { bytes, index };
       return this.#settleEarly(this.#early);
     }
     const reading = this.#dispatched.get(id);
     if (reading === undefined) return;
     this.#dispatched.delete(id);
     reading.span?.end(undefined);
-    reading.answer(bytes);
+    reading.respond(bytes);
   }
 
   /** Completes an early read once both its response and its read index are there. If the response is too old, the read is sent again. */
-  #settleEarly({ id, answer }: EarlyRead): void {
+  #settleEarly({ id, response }: EarlyRead): void {
     const reading = this.#dispatched.get(id);
-    if (reading === undefined || answer === undefined) return;
+    if (reading === undefined || response === undefined) return;
     this.#early = undefined;
-    if (answer.index >= reading.minIndex) this.answered(id, answer.bytes, answer.index);
+    if (response.index >= reading.minIndex) this.responded(id, response.bytes, response.index);
     else this.#sendToApplier(id, reading);
   }
 

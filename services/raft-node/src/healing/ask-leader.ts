@@ -2,7 +2,7 @@ import { EMPTY_BYTES, hexId, pause, type Clock } from "@quorate/base";
 import {
   findLeader,
   noLeaderText,
-  type Answers,
+  type QueryResponses,
   type Notice,
   type Question,
   type Verdict,
@@ -65,8 +65,8 @@ export async function askLeaderAt(
   request: HealRequest,
   access: PeerAccess,
 ): Promise<Verdict> {
-  const answer = await askMember(leader.sender, request, RESPONSE_TIMEOUT_MS, access);
-  if (answer !== undefined && (answer.kind === "granted" || "why" in answer)) return answer;
+  const response = await askMember(leader.sender, request, RESPONSE_TIMEOUT_MS, access);
+  if (response !== undefined && (response.kind === "granted" || "why" in response)) return response;
   return { kind: "wait", why: `the leader ${leader.name} does not answer. Its build may be too old to heal` };
 }
 
@@ -74,15 +74,15 @@ export async function askLeaderAt(
 export async function askForPast(
   { self, asked, clusterIdentity }: Extract<Question, { about: "past" }>,
   access: PeerAccess,
-): Promise<Answers["past"]> {
-  const answers = await Promise.all(
+): Promise<QueryResponses["past"]> {
+  const responses = await Promise.all(
     asked.map((member) =>
       askMember(member, { kind: "survey", history: clusterIdentity, about: [] }, RESPONSE_TIMEOUT_MS, access),
     ),
   );
   return pastOf(
     self,
-    answers.filter((answer) => answer?.kind === "report"),
+    responses.filter((response) => response?.kind === "report"),
   );
 }
 
@@ -90,7 +90,7 @@ export async function askForPast(
 export function pastOf(
   self: bigint,
   reports: readonly Pick<SurveyReport, "hasRun" | "founders">[],
-): Answers["past"] {
+): QueryResponses["past"] {
   const hasRunByReport = reports.map(({ hasRun }) => hasRun[hexId(self)]);
   if (hasRunByReport.includes(true)) return "has-run";
   if (reports.some(({ founders }) => founders?.includes(self))) return "has-founded";

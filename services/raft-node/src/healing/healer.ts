@@ -65,7 +65,7 @@ export interface HealerDependencies {
 
 interface PendingHealRequest {
   readonly request: HealRequest;
-  readonly answer: (message: HealMessage) => void;
+  readonly respond: (message: HealMessage) => void;
 }
 
 /** After how many election timeouts an unresponsive member counts as lost, and a learner that keeps up as stable. */
@@ -193,8 +193,8 @@ export class Healer {
       this.#health.forget();
       this.#isProposing = false;
       this.#status = undefined;
-      for (const { answer } of this.#requests.splice(0))
-        answer({ kind: "wait", why: "the leader has changed" });
+      for (const { respond } of this.#requests.splice(0))
+        respond({ kind: "wait", why: "the leader has changed" });
     }
     return leads ? raft : undefined;
   }
@@ -259,23 +259,23 @@ export class Healer {
     return clusterIdentity === undefined || isSameCluster(clusterIdentity, this.options.clusterIdentity);
   }
 
-  readonly #receive = (message: HealMessage, answer: (content: HealMessage) => void): void => {
+  readonly #receive = (message: HealMessage, respond: (content: HealMessage) => void): void => {
     if (message.kind === "introduction" && this.#isOfThisCluster(message))
       return this.#placements.heard(message, this.dependencies.clock.now());
     if (message.kind === "survey" && this.#isOfThisCluster(message))
-      return void this.#buildReport(message.about).then(answer);
+      return void this.#buildReport(message.about).then(respond);
     if (message.kind !== "admit" && message.kind !== "leave" && message.kind !== "check") return;
-    if (this.#statusIfLeader() === undefined) return answer({ kind: "wait", why: "the leader has changed" });
+    if (this.#statusIfLeader() === undefined) return respond({ kind: "wait", why: "the leader has changed" });
     const immediate = settledVerdict(message, this.#membership);
-    if (immediate !== undefined) return answer(immediate);
+    if (immediate !== undefined) return respond(immediate);
     this.#lastRequestAt = this.dependencies.clock.now();
-    if (this.#requests.length < REQUESTS_MAX) this.#requests.push({ request: message, answer });
+    if (this.#requests.length < REQUESTS_MAX) this.#requests.push({ request: message, respond });
   };
 
   async #buildReport(about: readonly MemberId[]): Promise<SurveyReport> {
     const { view, isServing, isHeld } = this.dependencies;
     const pings = await Promise.all(about.map((member) => this.#requestReport(member, [], PING_TIMEOUT_MS)));
-    const answering = about.filter((_, index) => pings[index] !== undefined);
+    const responding = about.filter((_, index) => pings[index] !== undefined);
     const { memberId, clusterIdentity, incarnation, peerUrls, founders } = this.options;
     const isStuck = isHeld() || this.#stalls.has(memberId);
     const applied = view().position.index;
@@ -289,7 +289,7 @@ export class Healer {
       isStuck,
       peerUrls,
       leaderPriority: this.#placements.own.leaderPriority,
-      answering,
+      answering: responding,
       hasRun,
       founders,
     };
@@ -302,8 +302,8 @@ export class Healer {
   ): Promise<SurveyReport | undefined> {
     if (member === this.options.memberId) return this.#buildReport([]);
     const survey = { kind: "survey", history: this.options.clusterIdentity, about } as const;
-    const answer = await askMember(member, survey, withinMs, this.dependencies);
-    return answer?.kind === "report" && this.#isOfThisCluster(answer) ? answer : undefined;
+    const response = await askMember(member, survey, withinMs, this.dependencies);
+    return response?.kind === "report" && this.#isOfThisCluster(response) ? response : undefined;
   }
 
   /** Asks all members for their health, and whether they reach those that are inactive for this leader. Then applies the rules. */
@@ -363,10 +363,10 @@ export class Healer {
     const ownOutcome = nextStep(situation);
     let step = ownOutcome?.kind === "step" ? ownOutcome : undefined;
     let why = ownOutcome?.kind === "wait" ? ownOutcome.why : undefined;
-    this.#requests = this.#requests.filter(({ request, answer }) => {
+    this.#requests = this.#requests.filter(({ request, respond }) => {
       const outcome = judgeRequest(request, situation);
       if (outcome.kind === "step") step ??= outcome;
-      else answer(outcome);
+      else respond(outcome);
       if (outcome.kind === "wait") why ??= outcome.why;
       return outcome.kind === "step";
     });

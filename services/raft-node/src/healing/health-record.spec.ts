@@ -16,16 +16,16 @@ const REPORT: SurveyReport = {
 const WELL = { report: REPORT, isActive: true, isSound: true };
 const QUIET = { report: undefined, isActive: false };
 
-type Round = Partial<Sighting> & { readonly answering?: readonly MemberId[]; readonly pauseMs?: number };
+type Round = Partial<Sighting> & { readonly responding?: readonly MemberId[]; readonly pauseMs?: number };
 
 /** Returns the health after surveys that are a second apart. */
 function after(...rounds: readonly Round[]) {
   const record = new HealthRecord(2000);
   let at = 0;
-  for (const { answering = [], pauseMs = 1000, ...watched } of rounds) {
+  for (const { responding = [], pauseMs = 1000, ...watched } of rounds) {
     at += pauseMs;
     const sightings = [
-      { ...WELL, member: WITNESS, report: { ...REPORT, answering } },
+      { ...WELL, member: WITNESS, report: { ...REPORT, answering: responding } },
       { ...WELL, member: WATCHED, ...watched },
     ];
     record.note({ sightings, beganAt: at, endedAt: at, applied: 10 });
@@ -39,7 +39,7 @@ describe("the health of a member", () => {
   });
 
   it.each<readonly [string, Round]>([
-    ["another member hears it", { ...QUIET, answering: [WATCHED] }],
+    ["another member hears it", { ...QUIET, responding: [WATCHED] }],
     ["Raft hears it", { report: undefined }],
   ])("begins silence anew once %s", (_, round) => {
     expect(after(QUIET, round).silentMs).toBeUndefined();
@@ -47,7 +47,7 @@ describe("the health of a member", () => {
   });
 
   it.each<readonly [string, Round]>([
-    ["Raft doesn't hear it", { isActive: false, answering: [WATCHED] }],
+    ["Raft doesn't hear it", { isActive: false, responding: [WATCHED] }],
     ["it stores no entries", { isStalled: true }],
     ["it says that it is stuck", { report: { ...REPORT, isStuck: true } }],
   ])("counts a member that answers surveys as silent while %s", (_, round) => {

@@ -5,7 +5,7 @@ import type { Alarm, ApplyReport } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
 import { encodeApplyReport, type IntegrityNote } from "@quorate/wire";
 import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";
-import type { AnswerFailedReport, ApplyFailureReport } from "../messages/applier-messages";
+import type { ResponseFailedReport, ApplyFailureReport } from "../messages/applier-messages";
 
 /** How long the leader waits before it repeats a report or a transfer, in milliseconds. */
 const RETRY_MS = 1000;
@@ -61,7 +61,7 @@ export class ApplyFailures {
     return { effectsWanted: index, ...(report === undefined ? {} : { applyReport: report }) };
   }
 
-  report(report: ApplyFailureReport | AnswerFailedReport): void {
+  report(report: ApplyFailureReport | ResponseFailedReport): void {
     const { logger } = this.dependencies;
     switch (report.kind) {
       case "apply-held":

@@ -72,7 +72,7 @@ class Bench {
       this.alarms = this.alarms.filter((alarm) => alarm.memberId !== memberId);
       if (action === "activate") this.alarms.push({ type: "corrupt", memberId });
     }
-    message.requester.answer(new Uint8Array(0));
+    message.requester.respond(new Uint8Array(0));
   }
 
   #view(): NodeView {

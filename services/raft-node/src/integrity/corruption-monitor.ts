@@ -257,11 +257,11 @@ export class CorruptionMonitor {
 
   #propose(term: Term, requests: readonly AlarmRequest[]): void {
     this.#isProposing = true;
-    const answer = (): void => {
+    const respond = (): void => {
       this.#isProposing = false;
     };
     const commands = requests.map((alarm) => ({ kind: "alarm", bytes: encodeAlarmRequest(alarm) }) as const);
-    this.dependencies.raft.tell(ownProposal(term, commands, answer));
+    this.dependencies.raft.tell(ownProposal(term, commands, respond));
   }
 }
 

@@ -4,7 +4,7 @@ import { etcdserverpb, parseClusterName } from "@quorate/protocol";
 import type { MemberId, Role } from "@quorate/raft";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import { SILENT_LOGGER } from "@quorate/telemetry";
-import { decodeMaintenanceRequest, encodeNodeAnswer, Subjects } from "@quorate/wire";
+import { decodeMaintenanceRequest, encodeNodeResponse, Subjects } from "@quorate/wire";
 import type { NodeView } from "../messages/raft-messages";
 import { HashCheck } from "./hash-check";
 import type { HashVerdict } from "./hash-verdict";
@@ -12,7 +12,7 @@ import type { HashVerdict } from "./hash-verdict";
 const [A, B, C] = [1n, 2n, 3n] as MemberId[] as [MemberId, MemberId, MemberId];
 const SUBJECTS = new Subjects(parseClusterName("c"));
 
-interface Answers {
+interface Responses {
   state: number;
   history: number;
   compactRevision: number;
@@ -22,7 +22,7 @@ interface Answers {
 class Bench {
   readonly time = new VirtualTime();
   readonly network = new MemoryNetwork({}, { clock: this.time, scheduler: this.time, prng: seededPrng(1) });
-  readonly answers = new Map<MemberId, Answers>();
+  readonly responses = new Map<MemberId, Responses>();
   readonly verdicts: HashVerdict[] = [];
   readonly check: HashCheck;
   role: Role = "leader";
@@ -30,13 +30,13 @@ class Bench {
 
   constructor() {
     for (const member of [A, B, C]) {
-      this.answers.set(member, { state: 5, history: 6, compactRevision: 2 });
+      this.responses.set(member, { state: 5, history: 6, compactRevision: 2 });
       const transport = this.network.connect(`${member}`);
       transport.subscribe(SUBJECTS.node(member, "maintenance"), ({ payload, reply }) => {
         const { query } = decodeMaintenanceRequest(payload);
-        const answers = this.answers.get(member);
-        if (answers === undefined) return; // the member does not answer
-        const { state, history, compactRevision } = answers;
+        const responses = this.responses.get(member);
+        if (responses === undefined) return; // the member does not answer
+        const { state, history, compactRevision } = responses;
         if (query.kind !== "hash-kv" && query.kind !== "hash-state")
           throw new Error(`unexpected ${query.kind}`);
         const bytes = etcdserverpb.HashKVResponse.encode({
@@ -45,7 +45,7 @@ class Bench {
           hashRevision: query.revision,
         }).finish();
         const result = { ok: true, bytes } as const;
-        transport.publish(reply!, encodeNodeAnswer({ kind: "results", results: [result] }));
+        transport.publish(reply!, encodeNodeResponse({ kind: "results", results: [result] }));
       });
     }
     this.check = new HashCheck(
@@ -84,12 +84,12 @@ describe("HashCheck", () => {
     expect([bench.check.rounds, bench.verdicts]).toEqual([2, []]);
   });
 
-  it.each<[string, keyof Answers]>([
+  it.each<[string, keyof Responses]>([
     ["what can be read", "state"],
     ["the history", "history"],
   ])("finds the member with a different %s", (_what, part) => {
     const bench = new Bench();
-    bench.answers.get(B)![part] = 99;
+    bench.responses.get(B)![part] = 99;
     bench.run(61_000);
     expect(bench.verdicts).toEqual([{ kind: "minority", members: [B] }]);
   });
@@ -97,7 +97,7 @@ describe("HashCheck", () => {
   it("does not count an unreachable member, so it can't decide between the other two", () => {
     const bench = new Bench();
     bench.network.disconnect(`${C}`);
-    bench.answers.get(B)!.state = 99;
+    bench.responses.get(B)!.state = 99;
     bench.run(20 * 60_000);
     expect(bench.verdicts).toContainEqual({ kind: "undecided" });
     expect(bench.verdicts).not.toContainEqual(expect.objectContaining({ kind: "minority" }));
@@ -105,7 +105,7 @@ describe("HashCheck", () => {
 
   it("does not compare histories that begin elsewhere", () => {
     const bench = new Bench();
-    Object.assign(bench.answers.get(B)!, { history: 99, compactRevision: 4 });
+    Object.assign(bench.responses.get(B)!, { history: 99, compactRevision: 4 });
     bench.run(61_000);
     expect([bench.check.rounds, bench.verdicts]).toEqual([1, []]);
   });
@@ -129,7 +129,7 @@ describe("HashCheck", () => {
   it("runs only on the leader", () => {
     const bench = new Bench();
     bench.role = "follower";
-    bench.answers.get(B)!.state = 99;
+    bench.responses.get(B)!.state = 99;
     bench.run(130_000);
     expect([bench.check.rounds, bench.verdicts]).toEqual([0, []]);
   });
@@ -139,7 +139,7 @@ describe("HashCheck", () => {
     const told: (string | undefined)[] = [];
     bench.check.initially((why) => told.push(why));
     bench.time.advance(20_000);
-    bench.answers.get(A)!.state = 99;
+    bench.responses.get(A)!.state = 99;
     bench.check.initially((why) => told.push(why));
     bench.time.advance(20_000);
     expect(told).toStrictEqual([undefined, expect.stringMatching(/key-values differ at revision 10/)]);
@@ -148,13 +148,13 @@ describe("HashCheck", () => {
   it("keeps a member from serving until a majority agrees", () => {
     const bench = new Bench();
     const told: (string | undefined)[] = [];
-    bench.answers.get(B)!.state = 99;
-    const back = bench.answers.get(C)!;
-    bench.answers.delete(C);
+    bench.responses.get(B)!.state = 99;
+    const back = bench.responses.get(C)!;
+    bench.responses.delete(C);
     bench.check.initially((why) => told.push(why));
     bench.time.advance(30_000);
     expect(told).toStrictEqual([]);
-    bench.answers.set(C, back);
+    bench.responses.set(C, back);
     bench.time.advance(30_000);
     expect(told).toStrictEqual([undefined]);
   });

@@ -6,7 +6,7 @@ import {
   type Subjects,
   encodeMaintenanceRequest,
   type RawMaintenanceQuery,
-  decodeHashAnswer,
+  decodeHashResponse,
 } from "@quorate/wire";
 import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb, tryDecode } from "@quorate/protocol";
@@ -186,7 +186,7 @@ export function askHashes(
   let outstanding = members.length;
   for (const member of members) {
     transport.request(subjects.node(member, "maintenance"), payload, { timeoutMs }, (result) => {
-      const reported = result.kind === "answer" ? tryDecode(decodeHashAnswer, result.payload) : undefined;
+      const reported = result.kind === "answer" ? tryDecode(decodeHashResponse, result.payload) : undefined;
       const hasSameHistory = kind === "hash-state" || reported?.compactRevision === range.compactRevision;
       if (reported?.revision === revision && hasSameHistory) hashes.set(member, reported.hash);
       outstanding -= 1;

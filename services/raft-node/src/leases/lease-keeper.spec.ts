@@ -2,7 +2,7 @@ import type { LeaseId } from "@quorate/lease";
 import { etcdserverpb } from "@quorate/protocol";
 import type { LogIndex, Term } from "@quorate/raft";
 import type { Command, LeaseChange } from "@quorate/state-machine";
-import { encodeCommandBatch, encodeNodeAnswer, type LeaseQuery } from "@quorate/wire";
+import { encodeCommandBatch, encodeNodeResponse, type LeaseQuery } from "@quorate/wire";
 import { RENEWAL_WAIT_MS } from "./lease-keeper";
 import { LEASE, LessorBench as Bench, SELF, TERM, TTL_MS, ttlOf } from "../../testing/lessor-bench";
 
@@ -42,7 +42,7 @@ describe("LeaseKeeper", () => {
     bench.confirm(11);
     bench.isAuthEnabled = true;
     bench.apply();
-    expect(seen.answer).toMatchObject({ results: [{ failure: { code: "user-name-empty" } }, { ok: true }] });
+    expect(seen.response).toMatchObject({ results: [{ failure: { code: "user-name-empty" } }, { ok: true }] });
   });
 
   it("refuses queries without a quorum, and all queries while another member leads", () => {
@@ -133,7 +133,7 @@ describe("LeaseKeeper", () => {
         bench.confirm();
         bench.confirms.pop();
         counts[tick]!.push(bench.proposed.length);
-        bench.proposals.pop()!.requester.answer(encodeNodeAnswer({ kind: "results", results: [] }));
+        bench.proposals.pop()!.requester.respond(encodeNodeResponse({ kind: "results", results: [] }));
       }
     }
     expect(counts).toEqual([
@@ -149,11 +149,11 @@ describe("LeaseKeeper", () => {
     bench.fail();
     bench.tick();
     bench.confirm();
-    const refused = encodeNodeAnswer({
+    const refused = encodeNodeResponse({
       kind: "refused",
       refusal: { reason: "overloaded", term: TERM, leader: SELF },
     });
-    bench.proposals[0]!.requester.answer(refused);
+    bench.proposals[0]!.requester.respond(refused);
     bench.tick();
     bench.confirm();
     expect(bench.proposals).toHaveLength(2);
@@ -165,8 +165,8 @@ describe("LeaseKeeper", () => {
     bench.tick();
     bench.confirm();
     const failure = { code: "corrupt-cluster", detail: "" } as const;
-    const response = encodeNodeAnswer({ kind: "results", results: [{ ok: false, failure }] });
-    bench.proposals[0]!.requester.answer(response);
+    const response = encodeNodeResponse({ kind: "results", results: [{ ok: false, failure }] });
+    bench.proposals[0]!.requester.respond(response);
     bench.tick();
     bench.confirm();
     expect(bench.proposals).toHaveLength(2);
@@ -230,12 +230,12 @@ describe("LeaseKeeper", () => {
       { kind: "time-to-live", id: 8n as LeaseId, keys: true },
     );
     bench.confirm();
-    expect(seen.answer).toBeUndefined();
+    expect(seen.response).toBeUndefined();
     const query = bench.applierMessages.at(-1)!;
     expect(query).toMatchObject({ kind: "lease-keys", lease: LEASE });
     const id = query.kind === "lease-keys" ? query.id : 0;
     bench.lessor.handle({ kind: "lease-keys", id, keys: { ok: true, bytes: Uint8Array.of(0x2a, 1, 0x61) } });
-    const results = seen.answer?.kind === "results" ? seen.answer.results : [];
+    const results = seen.response?.kind === "results" ? seen.response.results : [];
     const told = results.map((result) => {
       const response = etcdserverpb.LeaseTimeToLiveResponse.decode(
         result.ok ? result.bytes : new Uint8Array(0),
@@ -300,7 +300,7 @@ describe("a renewal while the applier is busy", () => {
     ["any entry if it asks for keys", [revoke(OTHER), { kind: "time-to-live", id: LEASE, keys: true }]],
     ["an entry that the applier hasn't got yet", [revoke(OTHER), keepAlive, 12]],
   ])("waits for %s", (_what, given) => {
-    expect(askedBehind(...given).seen.answer).toBeUndefined();
+    expect(askedBehind(...given).seen.response).toBeUndefined();
   });
 
   it("passes entries again once its lease was revoked and granted anew", () => {

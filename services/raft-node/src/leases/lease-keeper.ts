@@ -27,12 +27,12 @@ import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
 import type { AppliedPosition, LeaseChange } from "@quorate/state-machine";
 import type { Tracer } from "@quorate/telemetry";
 import {
-  decodeNodeAnswer,
+  decodeNodeResponse,
   encodeLeaseCheckpoint,
   encodeLeaseExpire,
   ResponseEncoder,
   type LeaseQuery,
-  type NodeAnswer,
+  type NodeResponse,
   type RawCommand,
   type RefusalReason,
   type Result,
@@ -383,10 +383,10 @@ export class LeaseKeeper {
     settled?: (hasFailed: boolean) => void,
     span?: RequestSpan,
   ): void {
-    const answer = (bytes: Uint8Array): void => {
-      if (term === this.#leaderTerm) settled?.(isFailure(decodeNodeAnswer(bytes)));
+    const respond = (bytes: Uint8Array): void => {
+      if (term === this.#leaderTerm) settled?.(isFailure(decodeNodeResponse(bytes)));
     };
-    this.dependencies.raft.tell(ownProposal(term, commands, answer, span));
+    this.dependencies.raft.tell(ownProposal(term, commands, respond, span));
   }
 
   #applied(position: AppliedPosition, changes: readonly LeaseChange[]): void {
@@ -459,8 +459,8 @@ export class LeaseKeeper {
 }
 
 /** Either the entry is not in the log, or an alarm prevented its effect when it was applied. */
-function isFailure(answer: NodeAnswer): boolean {
-  return answer.kind === "refused" || answer.results.some((result) => !result.ok);
+function isFailure(response: NodeResponse): boolean {
+  return response.kind === "refused" || response.results.some((result) => !result.ok);
 }
 
 function waitersOf(waiters: Map<LeaseId, LeaseWaiter[]>, id: LeaseId): LeaseWaiter[] {

@@ -1,7 +1,7 @@
 import type { LogIndex } from "@quorate/raft";
-import type { AnswerAs, LeaseQuery, RefusalReason, Result } from "@quorate/wire";
+import type { RespondAs, LeaseQuery, RefusalReason, Result } from "@quorate/wire";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
-import { answerWith, refusal } from "../messages/node-answers";
+import { encodeResults, refusal } from "../messages/node-answers";
 
 /** A gateway's queries about leases, which get one common response. */
 export class LeaseQueryBatch {
@@ -20,7 +20,7 @@ export class LeaseQueryBatch {
   }
 
   /** The member id for the header of the response. */
-  get answerAs(): AnswerAs {
+  get answerAs(): RespondAs {
     return this.requester.answerAs;
   }
 
@@ -30,14 +30,14 @@ export class LeaseQueryBatch {
     this.#missingResults -= 1;
     if (this.#missingResults > 0) return false;
     this.requester.span?.end(undefined);
-    this.requester.answer(answerWith(this.#results));
+    this.requester.respond(encodeResults(this.#results));
     return true;
   }
 
   /** Refuses all queries. The gateway may send them again. */
   refuse(reason: RefusalReason, view: LeadershipView): void {
     this.requester.span?.end(`refused: ${reason}`);
-    this.requester.answer(refusal(reason, view));
+    this.requester.respond(refusal(reason, view));
   }
 }
 

@@ -1,5 +1,5 @@
 import { utf8 } from "@quorate/base";
-import type { FounderAnswer } from "@quorate/lifecycle";
+import type { InitialMemberResponse } from "@quorate/lifecycle";
 import { ID, jsonWithIds } from "@quorate/storage";
 import * as z from "zod";
 import { AGREEMENT } from "@quorate/member-folder";
@@ -26,21 +26,21 @@ const BOOTSTRAP_RESPONSE = z.discriminatedUnion("state", [
   AGREEMENT.partial().extend({ state: z.literal("begun"), copy: COPY_SUMMARY.optional() }),
 ]);
 
-export function encodeAnswer(answer: FounderAnswer): Uint8Array {
+export function encodeBootstrapResponse(response: InitialMemberResponse): Uint8Array {
   const fields =
-    answer.kind === "empty"
+    response.kind === "empty"
       ? {
-          directoryId: answer.directoryId,
-          without: answer.without,
-          hasInitialBackup: answer.hasInitialBackup,
-          awaitsTarget: answer.awaitsTarget,
+          directoryId: response.directoryId,
+          without: response.without,
+          hasInitialBackup: response.hasInitialBackup,
+          awaitsTarget: response.awaitsTarget,
         }
-      : { ...answer.agreement, copy: answer.copy };
-  return utf8(jsonWithIds({ state: answer.kind, ...fields }));
+      : { ...response.agreement, copy: response.copy };
+  return utf8(jsonWithIds({ state: response.kind, ...fields }));
 }
 
 /** @returns `undefined` if the response is malformed. */
-export function decodeAnswer(payload: Uint8Array): FounderAnswer | undefined {
+export function decodeBootstrapResponse(payload: Uint8Array): InitialMemberResponse | undefined {
   const parsed = parsedJson(payload, BOOTSTRAP_RESPONSE);
   if (parsed === undefined) return undefined;
   const { hasInitialBackup } = parsed;

@@ -1,16 +1,16 @@
 import type { Clock, Timer } from "@quorate/base";
-import type { AskedFounder, FounderAnswer } from "@quorate/lifecycle";
+import type { AskedFounder, InitialMemberResponse } from "@quorate/lifecycle";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { askFounding, serveFounding } from "../messages/founding-subject";
-import { decodeAnswer, encodeAnswer, QUESTION } from "./founder-answer";
+import { decodeBootstrapResponse, encodeBootstrapResponse, QUESTION } from "./founder-answer";
 
 export interface FoundersOptions {
   readonly self: bigint;
   /** Returns the initial members to ask now. */
   readonly others: () => readonly { readonly id: bigint; readonly name: string }[];
   /** Returns this initial member's current response to bootstrap queries. */
-  readonly answer: () => FounderAnswer;
+  readonly currentResponse: () => InitialMemberResponse;
 }
 
 const RESPONSE_TIMEOUT_MS = 500;
@@ -20,7 +20,7 @@ const PAUSE_MS = 300;
 export class Founders implements Disposable {
   readonly #subscription: Subscription;
   /** The kind of the last response of each initial member. */
-  readonly #lastStates = new Map<bigint, FounderAnswer["kind"] | undefined>();
+  readonly #lastStates = new Map<bigint, InitialMemberResponse["kind"] | undefined>();
   #hasPeerChanged = false;
   #pause: { readonly timer: Timer; readonly end: () => void } | undefined;
 
@@ -36,8 +36,8 @@ export class Founders implements Disposable {
       dependencies,
       options.self,
       ["founders", QUESTION],
-      (question, answer) => {
-        answer(encodeAnswer(options.answer()));
+      (question, respond) => {
+        respond(encodeBootstrapResponse(options.currentResponse()));
         const kind = question.hasBegun ? "begun" : "empty";
         if (this.#lastStates.get(question.asker) === kind) return;
         this.#lastStates.set(question.asker, kind);
@@ -71,9 +71,9 @@ export class Founders implements Disposable {
   }
 
   async #queryMember({ id, name }: { readonly id: bigint; readonly name: string }): Promise<AskedFounder> {
-    const question = { asker: this.options.self, hasBegun: this.options.answer().kind === "begun" };
-    const answer = await askFounding(this.dependencies, id, question, decodeAnswer, RESPONSE_TIMEOUT_MS);
-    this.#lastStates.set(id, answer?.kind);
-    return { id, name, answer };
+    const question = { asker: this.options.self, hasBegun: this.options.currentResponse().kind === "begun" };
+    const response = await askFounding(this.dependencies, id, question, decodeBootstrapResponse, RESPONSE_TIMEOUT_MS);
+    this.#lastStates.set(id, response?.kind);
+    return { id, name, response };
   }
 }

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { maxOf } from "@quorate/base";
-import type { OwnData, Voter, Answers, Question } from "@quorate/lifecycle";
+import type { OwnData, Voter, QueryResponses, Question } from "@quorate/lifecycle";
 import { SCRATCH, LOG_DIRECTORY } from "@quorate/member-folder";
 import { hasVote, roleIn } from "@quorate/quorum";
 import type { LogStart } from "@quorate/storage";
@@ -77,7 +77,7 @@ export function writtenAtIn(path: string, { identity, position }: MemberCopy): n
 }
 
 /** Reads the owner and the end of a stopped member's log. It opens only the log, because the state may be corrupt and must stay as it is. */
-export async function readLogEnd(path: string): Promise<Answers["log"]> {
+export async function readLogEnd(path: string): Promise<QueryResponses["log"]> {
   try {
     await using log = await RocksLogStorage.open({ directory: join(path, LOG_DIRECTORY) });
     return ownerAndEndOf(log.start);
@@ -86,7 +86,7 @@ export async function readLogEnd(path: string): Promise<Answers["log"]> {
   }
 }
 
-export function ownerAndEndOf(start: LogStart): Exclude<Answers["log"], "unreadable"> {
+export function ownerAndEndOf(start: LogStart): Exclude<QueryResponses["log"], "unreadable"> {
   const { term, index } = endOf(start).at;
   const { memberId, clusterId, clusterName: cluster } = start.identity;
   return { memberId, cluster, clusterId, last: { term, index }, readAt: Date.now() };

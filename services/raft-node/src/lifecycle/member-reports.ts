@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import type { MemberReport } from "@quorate/lifecycle";
-import { answerTo } from "@quorate/transport";
+import { requestOnce } from "@quorate/transport";
 import { decodeLeaderNotice, decodeNodeStatus, encodeNodeQuestion, type NodeStatus } from "@quorate/wire";
 import type { PeerAccess } from "../healing/ask-leader";
 
@@ -14,11 +14,11 @@ const RESPONSE_TIMEOUT_MS = 1500;
  * @param knownMembers Members to ask in any case. The first one that answers may have no data yet, and so know no others.
  */
 export async function askForReports(access: BrokerAccess, knownMembers: readonly bigint[] = []): Promise<MemberReport[]> {
-  const notice = await answerTo(access.transport, access.subjects.leader, EMPTY_BYTES, RESPONSE_TIMEOUT_MS);
+  const notice = await requestOnce(access.transport, access.subjects.leader, EMPTY_BYTES, RESPONSE_TIMEOUT_MS);
   const first = notice && (await askForStatus(decodeLeaderNotice(notice).sender, access));
   const ids = new Set([...(first?.members ?? []).map(({ id }) => id), ...knownMembers]);
-  const answers = await Promise.all([...ids].map((id) => askForStatus(id, access)));
-  return answers.filter((status) => status !== undefined);
+  const responses = await Promise.all([...ids].map((id) => askForStatus(id, access)));
+  return responses.filter((status) => status !== undefined);
 }
 
 export async function askForStatus(
@@ -26,6 +26,6 @@ export async function askForStatus(
   { transport, subjects }: BrokerAccess,
 ): Promise<NodeStatus | undefined> {
   const question = encodeNodeQuestion({ kind: "status" });
-  const status = await answerTo(transport, subjects.node(member, "status"), question, RESPONSE_TIMEOUT_MS);
+  const status = await requestOnce(transport, subjects.node(member, "status"), question, RESPONSE_TIMEOUT_MS);
   return status && decodeNodeStatus(status);
 }

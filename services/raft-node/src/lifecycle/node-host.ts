@@ -2,11 +2,11 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { pause, systemClock, hexId } from "@quorate/base";
 import {
-  founderAnswer,
+  initialMemberResponse,
   markRunning,
   OBSTACLE_TEXTS,
   type AdmissionRequest,
-  type Answers,
+  type QueryResponses,
   type Drawn,
   type Flags,
   type Folder,
@@ -74,7 +74,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   readonly #connections = new Map<bigint | undefined, PeerAccess>();
   #bootstrapPeers: Founders | undefined;
   #backupTargetLister: TargetLookout | undefined;
-  #initialBackup: Answers["initialBackup"] | undefined;
+  #initialBackup: QueryResponses["initialBackup"] | undefined;
 
   constructor(options: GivenNodeOptions, dependencies: NodeHostDependencies) {
     this.#options = options;
@@ -136,7 +136,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     return { directoryId: randomUUID(), memberId: id() | 1n, clusterId: { renamed: id(), separated: id() } };
   }
 
-  async ask(question: Question): Promise<Partial<Answers>> {
+  async ask(question: Question): Promise<Partial<QueryResponses>> {
     const { dataDir, autoHealLimit: perHourMax } = this.options;
     switch (question.about) {
       case "founders":
@@ -318,13 +318,13 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   async #bootstrapPeersFor(self: bigint): Promise<Founders> {
     const { founders } = this.flags();
     const others = founders.filter(({ id }) => id !== self);
-    const answer = (): ReturnType<typeof founderAnswer> =>
-      founderAnswer(this.record(), this.flags(), {
+    const respond = (): ReturnType<typeof initialMemberResponse> =>
+      initialMemberResponse(this.record(), this.flags(), {
         backups: this.#backupTargetLister?.last,
         initialBackup: this.#initialBackup,
       });
     return (this.#bootstrapPeers ??= new Founders(
-      { self, others: () => others, answer },
+      { self, others: () => others, currentResponse: respond },
       await this.#connectionFor(undefined),
     ));
   }

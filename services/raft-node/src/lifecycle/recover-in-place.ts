@@ -4,7 +4,7 @@ import {
   findObstacle,
   storedOrderOf,
   withoutOrder,
-  type Answers,
+  type QueryResponses,
   type Corruption,
   type InPlaceOrder,
   type Obstacle,
@@ -33,7 +33,7 @@ export interface InPlaceFiles {
   readOrder(): InPlaceOrder | undefined;
   removeOrder(): void;
   corruption(): Corruption | undefined;
-  logEnd(start: LogStart): Answers["log"];
+  logEnd(start: LogStart): QueryResponses["log"];
   reanchor(log: LogStorage, identity: LogIdentity, hardState: HardState): void;
 }
 

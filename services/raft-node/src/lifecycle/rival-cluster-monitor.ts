@@ -17,7 +17,7 @@ import {
   review,
   surroundingsOf,
   watchedUrls,
-  type Answers,
+  type QueryResponses,
   type CopyStatus,
   type MemberRecord,
   type OtherCluster,
@@ -44,7 +44,7 @@ export interface WatchedHost extends Pick<LifecycleHost, "flags" | "write"> {
   /** Whether `quorate recover` has left a recovery intent. It is asynchronous because a hanging disk must not block the thread. */
   hasOrder(): Promise<boolean>;
   /** Returns the brokers of other clusters that have recently tried to connect to this member's broker. */
-  callers?(): Answers["callers"];
+  callers?(): QueryResponses["callers"];
   /**
    * Probes the brokers at the peer URLs of other members, and returns their server info.
    *
@@ -80,7 +80,7 @@ export interface RivalClusterMonitorDependencies extends PeerAccess {
   /** Returns the site of a standby that answers. */
   readonly standbySite: () => string | undefined;
   /** Called at each check, to answer `quorate recover`. */
-  readonly answerSurvey?: () => Promise<void>;
+  readonly respondToSurvey?: () => Promise<void>;
   /** Lifts the fence: Raft may run, although the member has started fenced. */
   readonly release: () => void;
   /** Whether members that this one can't reach may have failed over. Default: no. */
@@ -133,7 +133,7 @@ export class RivalClusterMonitor implements Disposable {
           status()
             .members.filter((member) => hasVote(member) && member.id !== options.memberId)
             .map(({ id, name }) => ({ id, name: name || hexId(id) })),
-        answer: () => ({ kind: "begun", agreement: this.#record.agreement, copy: this.#ownCopyStatus() }),
+        currentResponse: () => ({ kind: "begun", agreement: this.#record.agreement, copy: this.#ownCopyStatus() }),
       },
       dependencies,
     );
@@ -216,7 +216,7 @@ export class RivalClusterMonitor implements Disposable {
   async #check(checkNumber: number): Promise<void> {
     const { host, clock } = this.dependencies;
     if (await host.hasOrder()) return await this.#reviewAndAct({ ...this.#reviewInput({}), hasOrder: true });
-    await this.dependencies.answerSurvey?.();
+    await this.dependencies.respondToSurvey?.();
     const { hasLeader } = this.#ownCopyStatus();
     if (hasLeader || this.isFenced) {
       this.#nextLeaderlessLogAt = clock.now() + LEADERLESS_MS;
@@ -310,7 +310,7 @@ export class RivalClusterMonitor implements Disposable {
         .map(({ id, name }) => ({
           id: hexId(id),
           isUnstarted: name === "",
-          answers: !silent.includes(name || hexId(id)),
+          isResponding: !silent.includes(name || hexId(id)),
         })),
     );
     logger.warn(

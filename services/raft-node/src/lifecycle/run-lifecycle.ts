@@ -5,7 +5,7 @@ import {
   describeWait,
   noteText,
   remedyText,
-  type Answers,
+  type QueryResponses,
   type Drawn,
   type Facts,
   type Flags,
@@ -33,7 +33,7 @@ export interface LifecycleHost {
   /** Returns new random values, such as ids. `decide` is pure and can't generate them itself. */
   draw(): Drawn;
   /** Performs a query of `decide`. Returns an object with the response under the query's name. */
-  ask(question: Question): Promise<Partial<Answers>>;
+  ask(question: Question): Promise<Partial<QueryResponses>>;
   finish(work: UnfinishedWork): Promise<void>;
   connect(network: Network): Promise<void>;
   /** The record is on disk when this resolves. */

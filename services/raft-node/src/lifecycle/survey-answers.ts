@@ -6,13 +6,13 @@ import {
   withName,
   type FoundData,
   type MemberRecord,
-  type SurveyAnswer,
+  type SurveyResponse,
 } from "@quorate/lifecycle";
 import { isStandby, objectsOf, roleIn } from "@quorate/quorum";
 import type { NodeStatus } from "@quorate/wire";
 import type { CopyContents } from "../startup/restore/member-copy";
 
-export type StoppedAnswer = SurveyAnswer & {
+export type StoppedMemberSurvey = SurveyResponse & {
   readonly copy: FoundData;
   readonly cluster: string;
   readonly memberId: bigint;
@@ -23,11 +23,11 @@ export type StoppedAnswer = SurveyAnswer & {
  *
  * @param record The record of the queried directory. Its broker reaches only members of its own cluster.
  */
-export function answerOfStatus(
+export function surveyFromStatus(
   status: NodeStatus,
   record: MemberRecord,
   folder: string | undefined,
-): SurveyAnswer & { readonly copy: FoundData } {
+): SurveyResponse & { readonly copy: FoundData } {
   const { memberId, clusterId, revision, lastTerm: term = status.term, lastIndex: index } = status;
   const members = status.members.map(withName);
   const name = members.find(({ id }) => id === memberId)?.name ?? hexId(memberId);
@@ -56,11 +56,11 @@ export function answerOfStatus(
 }
 
 /** Converts the data of a stopped member into its survey response. */
-export function answerOfCopy(
+export function surveyFromCopy(
   copy: CopyContents,
   record: MemberRecord,
   location: Pick<FoundData, "where" | "folder" | "writtenAt">,
-): StoppedAnswer {
+): StoppedMemberSurvey {
   const { identity, last, committed, position, membership } = copy;
   const { configuration } = membership;
   return {

@@ -34,7 +34,7 @@ export function existsSoon(path: string): Promise<boolean> {
   );
 }
 
-export async function answerSurvey(nodeDir: string, survey: () => Promise<RunningSurvey>): Promise<void> {
+export async function respondToSurvey(nodeDir: string, survey: () => Promise<RunningSurvey>): Promise<void> {
   if (!(await existsSoon(join(nodeDir, REQUEST_FILE)))) return;
   const { statuses, ...rest } = await survey();
   const encoded = statuses.map((status) => Buffer.from(encodeNodeStatus(status)).toString("base64"));

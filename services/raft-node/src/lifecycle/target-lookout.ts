@@ -1,6 +1,6 @@
 import { BackupRepository, openBlobStore } from "@quorate/backup";
 import { asError, messageOf, type Clock } from "@quorate/base";
-import type { Answers } from "@quorate/lifecycle";
+import type { QueryResponses } from "@quorate/lifecycle";
 import { lastBackupOf } from "../startup/restore/last-backup";
 
 /** How long a caller waits for a listing, which goes on in the background after that. A store that hangs must not keep the member from noticing a cluster to join. */
@@ -11,7 +11,7 @@ const LISTING_INTERVAL_MS = 2000;
 /** Lists `--backup-target` for an initial member without data. That needs no encryption key, because the id of a backup contains its time. */
 export class TargetLookout implements Disposable {
   /** The result of the last listing that has ended. */
-  last: Answers["backups"] | undefined;
+  last: QueryResponses["backups"] | undefined;
   #listing: Promise<void> | undefined;
   #nextAt = -Infinity;
   #variables: Disposable | undefined;
@@ -22,7 +22,7 @@ export class TargetLookout implements Disposable {
     private readonly list: typeof listBackupIds = listBackupIds,
   ) {}
 
-  async look(): Promise<Answers["backups"]> {
+  async look(): Promise<QueryResponses["backups"]> {
     if (this.clock.now() >= this.#nextAt) this.#listing ??= this.#refresh();
     const timeout = Promise.withResolvers<void>();
     const timer = this.clock.setTimer(LISTING_WAIT_MS, timeout.resolve);

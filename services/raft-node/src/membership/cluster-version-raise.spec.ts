@@ -14,14 +14,14 @@ const MEMBERSHIP: Membership = {
 function build(membership = MEMBERSHIP) {
   const told: RaftMessage[] = [];
   const heard = new Map<MemberId, number>();
-  const answering = new Set<MemberId>([VOTER, LEARNER]);
+  const responding = new Set<MemberId>([VOTER, LEARNER]);
   const status: { role: Role; established: boolean } = { role: "leader", established: true };
   const raise = new ClusterVersionRaise(
     { memberId: SELF, clusterVersionMax: 14 },
     {
       raft: { tell: (message) => told.push(message) },
       status: () => {
-        const peers = [VOTER, LEARNER].map((member) => ({ member, active: answering.has(member) }));
+        const peers = [VOTER, LEARNER].map((member) => ({ member, active: responding.has(member) }));
         return { ...status, peers };
       },
       heard: (member) => heard.get(member),
@@ -32,7 +32,7 @@ function build(membership = MEMBERSHIP) {
     raise.tick();
     return told.pop();
   };
-  return { raise, raised, heard, answering, status };
+  return { raise, raised, heard, responding, status };
 }
 
 describe("ClusterVersionRaise", () => {
@@ -46,13 +46,13 @@ describe("ClusterVersionRaise", () => {
   });
 
   it("waits for members that have not sent anything yet, or do not answer now", () => {
-    const { raised, heard, answering } = build();
+    const { raised, heard, responding } = build();
     heard.set(VOTER, 14);
     expect(raised()).toBeUndefined();
     heard.set(LEARNER, 14);
-    answering.delete(LEARNER);
+    responding.delete(LEARNER);
     expect(raised()).toBeUndefined();
-    answering.add(LEARNER);
+    responding.add(LEARNER);
     expect(raised()).toBeDefined();
   });
 
@@ -61,9 +61,9 @@ describe("ClusterVersionRaise", () => {
     ["started", false],
   ])("passes over a silent member with the name %j: %s", (name, isRaised) => {
     const members = [{ id: LEARNER, name, peerUrls: [], clientUrls: [] }];
-    const { raised, heard, answering } = build({ ...MEMBERSHIP, members });
+    const { raised, heard, responding } = build({ ...MEMBERSHIP, members });
     heard.set(VOTER, 14);
-    answering.delete(LEARNER);
+    responding.delete(LEARNER);
     expect(raised() !== undefined).toBe(isRaised);
   });
 

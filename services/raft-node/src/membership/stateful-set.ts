@@ -38,22 +38,22 @@ export async function readReplicas(set: string, account: string, env: Environmen
   const headers = { authorization: `Bearer ${token}` };
   const signal = AbortSignal.timeout(API_TIMEOUT_MS);
   for (; ; await pause(RETRY_MS, systemClock)) {
-    const answer = await new Promise<IncomingMessage | NodeJS.ErrnoException>((resolve) => {
+    const response = await new Promise<IncomingMessage | NodeJS.ErrnoException>((resolve) => {
       // Go trusts an intermediate CA without its root, and so Kubernetes may give only that.
       get({ host, port, path, ca, allowPartialTrustChain: true, headers, signal, agent: false }, resolve).on(
         "error",
         resolve,
       );
     });
-    if (!("headers" in answer)) {
-      if (!TRANSIENT_ERRORS.includes(answer.code ?? "")) throw answer;
-    } else if (answer.statusCode === 200) {
-      const { spec } = (await json(answer)) as { readonly spec: { readonly replicas?: number } };
+    if (!("headers" in response)) {
+      if (!TRANSIENT_ERRORS.includes(response.code ?? "")) throw response;
+    } else if (response.statusCode === 200) {
+      const { spec } = (await json(response)) as { readonly spec: { readonly replicas?: number } };
       return spec.replicas ?? 0; // the API server leaves out a 0
     } else {
-      answer.destroy();
-      if (!TRANSIENT_ERRORS.includes(answer.statusCode ?? 0))
-        throw new ScaleUnknownError(`the API server answers GET ${path} with ${answer.statusCode}`);
+      response.destroy();
+      if (!TRANSIENT_ERRORS.includes(response.statusCode ?? 0))
+        throw new ScaleUnknownError(`the API server answers GET ${path} with ${response.statusCode}`);
     }
   }
 }

@@ -10,7 +10,7 @@ import type {
   ApplyReport,
   Command,
 } from "@quorate/state-machine";
-import type { AnswerAs, FeedSpan, MaintenanceQuery, Result } from "@quorate/wire";
+import type { RespondAs, FeedSpan, MaintenanceQuery, Result } from "@quorate/wire";
 import type { ScrubReport } from "./log-writer-messages";
 import type { SnapshotMessage, SnapshotReport } from "./snapshot-messages";
 
@@ -20,7 +20,7 @@ export type ApplierMessage =
       readonly kind: "apply";
       readonly raftTerm: Term;
       readonly entries: readonly Entry[];
-      readonly answered: readonly PendingAnswer[];
+      readonly awaited: readonly PendingResponse[];
     }
   /** An encoded ReadRequest. All of it is answered from one view, once everything up to `minIndex` is applied. */
   | {
@@ -39,7 +39,7 @@ export type ApplierMessage =
       readonly lease: LeaseId;
       readonly minIndex: LogIndex;
     }
-  | AnswerPartsMessage
+  | ResponsePartsMessage
   /** Gives the buffer of a large response back to the applier's pool, after the response was sent. */
   | { readonly kind: "memory"; readonly memory: ArrayBuffer }
   /** Sets how applied events are reported as "feed" from now on. */
@@ -60,7 +60,7 @@ export type ApplierMessage =
   | SnapshotMessage;
 
 /** The encoded response for the entry at `index`, which was applied with `term`. */
-export interface Answer {
+export interface EntryResponse {
   readonly index: LogIndex;
   readonly term: Term;
   readonly bytes: Uint8Array;
@@ -85,7 +85,7 @@ export type ApplierReport =
     }
   /** Everything up to `index` survives a power loss. */
   | { readonly kind: "applied-durably"; readonly index: LogIndex }
-  | { readonly kind: "answers"; readonly answers: readonly Answer[] }
+  | { readonly kind: "answers"; readonly responses: readonly EntryResponse[] }
   /** The response to a read. Nothing else uses the buffer of `bytes`, which may be larger than the response. */
   | {
       readonly kind: "read-answer";
@@ -97,10 +97,10 @@ export type ApplierReport =
   /** All leases, as of the `applied` report before this one. */
   | { readonly kind: "lease-list"; readonly term: Term; readonly leases: readonly LeaseRecord[] }
   | ApplyFailureReport
-  | AnswerFailedReport
+  | ResponseFailedReport
   /** `keys`: encoded `keys` of a LeaseTimeToLiveResponse. */
   | { readonly kind: "lease-keys"; readonly id: number; readonly keys: Extract<Result, { ok: true }> }
-  | AnswerPartsReport
+  | ResponsePartsReport
   | FeedReport
   | CompactionReport
   | MaintenanceReport
@@ -139,9 +139,9 @@ export type FeedReport =
   | { readonly kind: "history-answer"; readonly id: number; readonly bytes: Uint8Array };
 
 /** An entry that this member must answer. */
-export interface PendingAnswer {
+export interface PendingResponse {
   readonly index: LogIndex;
-  readonly answerAs: AnswerAs;
+  readonly answerAs: RespondAs;
   /** See `ProposeRequest`. */
   readonly leavesUnread?: boolean | undefined;
 }
@@ -149,7 +149,7 @@ export interface PendingAnswer {
 export type ApplyMessage = Extract<ApplierMessage, { kind: "apply" }>;
 
 /** Asks for the first `wantedParts` parts of a large response. 0: a gateway will ask later. `undefined`: the response is dropped. */
-export interface AnswerPartsMessage {
+export interface ResponsePartsMessage {
   readonly kind: "answer-parts";
   readonly id: bigint;
   readonly wanted: number | undefined;
@@ -157,8 +157,8 @@ export interface AnswerPartsMessage {
   readonly wantsSize?: true;
 }
 
-/** More parts of a large response, for `LargeAnswers` on the main thread. The first report of a response has no parts. */
-export interface AnswerPartsReport {
+/** More parts of a large response, for `LargeResponses` on the main thread. The first report of a response has no parts. */
+export interface ResponsePartsReport {
   readonly kind: "answer-parts";
   readonly id: bigint;
   readonly parts: readonly Uint8Array[];
@@ -169,7 +169,7 @@ export interface AnswerPartsReport {
 }
 
 /** An exception has failed one response. Everything else goes on. */
-export interface AnswerFailedReport {
+export interface ResponseFailedReport {
   readonly kind: "answer-failed";
   /** A description of the request that got no response. */
   readonly what: string;

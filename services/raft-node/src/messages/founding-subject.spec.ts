@@ -14,9 +14,9 @@ function listening() {
   const [own, other] = [network.connect("own"), network.connect("other")];
   const heard: string[] = [];
   const subscriptions = PROTOCOLS.map((protocol) =>
-    serveFounding({ transport: own, subjects }, 1n, [protocol, textOf], (question, answer) => {
+    serveFounding({ transport: own, subjects }, 1n, [protocol, textOf], (question, respond) => {
       heard.push(question);
-      answer(utf8(protocol));
+      respond(utf8(protocol));
     }),
   );
   const ask = (text: string): string => {
@@ -53,8 +53,8 @@ describe("the subject of initial members", () => {
 
   it("keeps the field names of an initial member's question, which other builds read", () => {
     const { heard, access } = listening();
-    const answer = () => ({ kind: "begun", agreement: undefined, copy: undefined }) as const;
-    void new Founders({ self: 0xabn, others: () => [{ id: 1n, name: "m1" }], answer }, access).ask();
+    const respond = () => ({ kind: "begun", agreement: undefined, copy: undefined }) as const;
+    void new Founders({ self: 0xabn, others: () => [{ id: 1n, name: "m1" }], currentResponse: respond }, access).ask();
     access.clock.advance(200);
     expect(heard).toEqual(['{"asker":"ab","hasBegun":true}']);
   });

@@ -1,7 +1,7 @@
 /** The dispatcher of the bootstrap subject, `Subjects.founding`. Several protocols share that subject. Their requests are JSON without a common tag, and members of 0.4.0 must understand them, so their fields tell them apart. */
 import { utf8 } from "@quorate/base";
 import { jsonWithIds } from "@quorate/storage";
-import { answerTo, type InboundMessage, type Subscription, type Transport } from "@quorate/transport";
+import { requestOnce, type InboundMessage, type Subscription, type Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import * as z from "zod";
 import { parsedJson } from "./parsed-json";
@@ -22,7 +22,7 @@ export function serveFounding<Request>(
   { transport, subjects }: BrokerAccess,
   self: bigint,
   [protocol, decoder]: readonly [Protocol, Decoder<Request>],
-  handle: (request: Request, answer: (content: object) => void) => void,
+  handle: (request: Request, respond: (content: object) => void) => void,
 ): Subscription {
   const subject = subjects.founding(self);
   const dispatchers = DISPATCHERS.getOrInsertComputed(transport, () => new Map());
@@ -54,7 +54,7 @@ export async function askFounding<Decoded>(
   decoder: Decoder<Decoded>,
   withinMs: number,
 ): Promise<Decoded | undefined> {
-  const payload = await answerTo(transport, subjects.founding(member), encode(request), withinMs);
+  const payload = await requestOnce(transport, subjects.founding(member), encode(request), withinMs);
   return payload && decode(payload, decoder);
 }
 

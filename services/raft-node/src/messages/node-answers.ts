@@ -1,12 +1,12 @@
-import { encodeNodeAnswer, type RefusalReason, type Result } from "@quorate/wire";
+import { encodeNodeResponse, type RefusalReason, type Result } from "@quorate/wire";
 import type { LeadershipView } from "./raft-messages";
 
 export function refusal(reason: RefusalReason, { term, leader }: LeadershipView): Uint8Array {
-  return encodeNodeAnswer({ kind: "refused", refusal: { reason, term, leader } });
+  return encodeNodeResponse({ kind: "refused", refusal: { reason, term, leader } });
 }
 
-export function answerWith(results: readonly Result[]): Uint8Array {
-  return encodeNodeAnswer({ kind: "results", results });
+export function encodeResults(results: readonly Result[]): Uint8Array {
+  return encodeNodeResponse({ kind: "results", results });
 }
 
 export function internalFailure(detail: string): Result {

@@ -1,19 +1,19 @@
 import type { LogIndex, MemberId, Message, Role, Term, RaftInput, RaftStatus } from "@quorate/raft";
 import {
-  decodeNodeAnswer,
+  decodeNodeResponse,
   encodeCommandBatch,
-  type AnswerAs,
+  type RespondAs,
   type MembershipChangeRequest,
   type RawCommand,
 } from "@quorate/wire";
 import type { AppliedPosition, MembershipChange, StoreCondition } from "@quorate/state-machine";
 import type { RequestSteps } from "../meters/request-span";
 import type {
-  AnswerPartsReport,
+  ResponsePartsReport,
   ApplierReport,
   FeedReport,
   MaintenanceReport,
-  AnswerFailedReport,
+  ResponseFailedReport,
 } from "./applier-messages";
 import type { ScrubReport, LogWriterReport } from "./log-writer-messages";
 
@@ -68,8 +68,8 @@ export type RaftMessage =
   | Exclude<LogWriterReport, ScrubReport>
   | Exclude<
       ApplierReport,
-      | AnswerFailedReport
-      | AnswerPartsReport
+      | ResponseFailedReport
+      | ResponsePartsReport
       | FeedReport
       | FetcherReport
       | MaintenanceReport
@@ -93,9 +93,9 @@ export interface LeadershipChange {
 
 /** The sender of a request. Its callback is called once at most, and never if the outcome is not known here. */
 export interface Requester {
-  readonly answer: (bytes: Uint8Array) => void;
+  readonly respond: (bytes: Uint8Array) => void;
   readonly span: RequestSteps | undefined;
-  readonly answerAs?: AnswerAs;
+  readonly answerAs?: RespondAs;
   /** See `ProposeRequest`. */
   readonly leavesUnread?: boolean | undefined;
 }
@@ -104,14 +104,14 @@ export interface Requester {
 export function ownProposal(
   term: Term,
   commands: readonly RawCommand[],
-  answer: Requester["answer"],
+  respond: Requester["respond"],
   span?: RequestSteps,
 ): Extract<RaftMessage, { kind: "propose" }> {
   return {
     kind: "propose",
     expectedTerm: term,
     data: encodeCommandBatch(commands),
-    requester: { answer, span },
+    requester: { respond, span },
   };
 }
 
@@ -132,15 +132,15 @@ export interface NodeView {
 /** Returns the message with which this member itself proposes a membership change. `settled` is called once at most, and never if the outcome is not known here. */
 export function ownChange(
   change: MembershipChange,
-  settled: (isApplied: boolean, answer: Uint8Array) => void,
+  settled: (isApplied: boolean, response: Uint8Array) => void,
 ): RaftMessage {
-  const answer = (bytes: Uint8Array): void => {
-    const result = decodeNodeAnswer(bytes);
+  const respond = (bytes: Uint8Array): void => {
+    const result = decodeNodeResponse(bytes);
     settled(result.kind === "results" && result.results[0]?.ok === true, bytes);
   };
   const request = {
     order: { kind: "change", request: { changeId: 0n, change } },
     skipHealthCheck: false,
   } as const;
-  return { kind: "membership", order: request, requester: { answer, span: undefined } };
+  return { kind: "membership", order: request, requester: { respond, span: undefined } };
 }

@@ -41,7 +41,7 @@ export class RelayServer {
   }
 
   /** @param bytes `undefined`: the request ends without a response. */
-  answer(id: number, bytes: Uint8Array | undefined): void {
+  respond(id: number, bytes: Uint8Array | undefined): void {
     const request = this.#replies.get(id);
     this.#replies.delete(id);
     if (request !== undefined && bytes !== undefined)

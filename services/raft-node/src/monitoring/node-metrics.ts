@@ -158,7 +158,7 @@ export function registerNodeMetrics(
     () => counts().directPeers.map((peer) => ({ labels: { To: peer.toString(16) }, value: 1 })),
   );
   registry.observe("gauge", "etcd_network_active_peers", "1 for each other member that answers.", () =>
-    roundTrips.answering.map((peer) => ({
+    roundTrips.responsiveIds.map((peer) => ({
       labels: { Local: memberId.toString(16), Remote: peer },
       value: 1,
     })),
@@ -168,9 +168,9 @@ export function registerNodeMetrics(
     "quorate_peer_up",
     "1 for each other member that answers, 0 for one that doesn't.",
     () =>
-      roundTrips.members.map(({ id, name, answers }) => ({
+      roundTrips.members.map(({ id, name, isResponsive: responses }) => ({
         labels: { To: id, member: name },
-        value: Number(answers),
+        value: Number(responses),
       })),
   );
   const lags = (unit: "seconds" | "revisions") => (): readonly Sample[] =>

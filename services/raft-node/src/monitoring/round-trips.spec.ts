@@ -16,7 +16,7 @@ describe("RoundTrips", () => {
     const registry = new MetricRegistry();
     const members = [{ id: self }, { id: other }];
     const trips = new RoundTrips(
-      { memberId: self, everyMs: 30_000, answerMs: 2000 },
+      { memberId: self, everyMs: 30_000, responseTimeoutMs: 2000 },
       {
         transport: network.connect("a1"),
         subjects,
@@ -28,17 +28,17 @@ describe("RoundTrips", () => {
     const asked = (): string | undefined => /_count\{To="b2"\} (\d+)/.exec(registry.text())?.[1];
 
     time.advance(7000);
-    expect([trips.answering, trips.failuresTo("b2"), asked()]).toEqual([[], 3, "0"]);
+    expect([trips.responsiveIds, trips.failuresTo("b2"), asked()]).toEqual([[], 3, "0"]);
 
     const peer = network.connect("b2");
     peer.subscribe(subjects.node(other, "maintenance"), ({ reply }) =>
       peer.publish(reply!, new Uint8Array(1)),
     );
     time.advance(60_000);
-    expect([trips.answering, trips.failuresTo("b2"), asked()]).toEqual([["b2"], 3, "2"]);
+    expect([trips.responsiveIds, trips.failuresTo("b2"), asked()]).toEqual([["b2"], 3, "2"]);
 
     members.pop();
-    expect(trips.answering).toEqual([]);
+    expect(trips.responsiveIds).toEqual([]);
     trips[Symbol.dispose]();
   });
 });

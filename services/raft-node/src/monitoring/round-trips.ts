@@ -9,7 +9,7 @@ export interface RoundTripsOptions {
   /** How often a responsive member is probed, in milliseconds. */
   readonly everyMs: number;
   /** How long a response may take. An unresponsive member is probed at this interval. */
-  readonly answerMs: number;
+  readonly responseTimeoutMs: number;
 }
 
 export interface RoundTripsDependencies {
@@ -46,19 +46,19 @@ export class RoundTrips implements Disposable {
     private readonly options: RoundTripsOptions,
     private readonly dependencies: RoundTripsDependencies,
   ) {
-    this.#timer = everyBeat(dependencies.clock, options.answerMs, () => this.#probeAll());
+    this.#timer = everyBeat(dependencies.clock, options.responseTimeoutMs, () => this.#probeAll());
   }
 
   /** The current members that answered the last request. */
-  get answering(): readonly string[] {
-    return this.members.filter(({ answers }) => answers).map(({ id }) => id);
+  get responsiveIds(): readonly string[] {
+    return this.members.filter(({ isResponsive: responses }) => responses).map(({ id }) => id);
   }
 
   /** Whether each of the current members has answered the last time. */
-  get members(): readonly { readonly id: string; readonly name: string; readonly answers: boolean }[] {
+  get members(): readonly { readonly id: string; readonly name: string; readonly isResponsive: boolean }[] {
     return this.dependencies.members().flatMap(({ id, name = "" }) => {
       const peer = this.#peers.get(id.toString(16));
-      return peer === undefined ? [] : [{ id: id.toString(16), name, answers: isPeerResponsive(peer) }];
+      return peer === undefined ? [] : [{ id: id.toString(16), name, isResponsive: isPeerResponsive(peer) }];
     });
   }
 
@@ -71,7 +71,7 @@ export class RoundTrips implements Disposable {
 
   /** The round trip to each member that answers, in milliseconds. */
   get timesMs(): Record<string, number> {
-    return Object.fromEntries(this.answering.map((id) => [id, minOf(this.#peers.get(id)!.recentMs)]));
+    return Object.fromEntries(this.responsiveIds.map((id) => [id, minOf(this.#peers.get(id)!.recentMs)]));
   }
 
   failuresTo(peer: string): number {
@@ -94,7 +94,7 @@ export class RoundTrips implements Disposable {
 
   #probe(member: MemberId): void {
     const { transport, subjects, clock } = this.dependencies;
-    const { everyMs, answerMs: timeoutMs } = this.options;
+    const { everyMs, responseTimeoutMs: timeoutMs } = this.options;
     const peer = this.#peerOf(member.toString(16));
     const probedAt = clock.now();
     if (isPeerResponsive(peer) && probedAt - peer.askedAt < everyMs) return;

@@ -11,7 +11,7 @@ import {
 import type { ApplierMessage } from "../messages/applier-messages";
 import type { NodeView } from "../messages/raft-messages";
 import { RelayServer } from "../messages/relay-server";
-import { answerWith, refusal } from "../messages/node-answers";
+import { encodeResults, refusal } from "../messages/node-answers";
 
 /** Requests that may wait for their response at once. Further ones are refused as overloaded. */
 const REQUESTS_MAX = 256;
@@ -24,17 +24,17 @@ export function maintenanceServer(
     readonly subjects: Subjects;
     readonly applier: ActorRef<ApplierMessage>;
     readonly view: () => NodeView;
-    readonly timeline: { answer(json: string): string } | undefined;
+    readonly timeline: { respond(json: string): string } | undefined;
   },
 ): RelayServer {
   const { transport, subjects, applier, view, timeline } = dependencies;
   const options = { subject: subjects.node(memberId, "maintenance"), requestsMax: REQUESTS_MAX };
   const server = new RelayServer(options, transport, ({ payload, reply }) => {
     const query = tryDecode(decodeTimelineRequest, payload);
-    const timelineUpdate = query === undefined ? undefined : timeline?.answer(query);
+    const timelineUpdate = query === undefined ? undefined : timeline?.respond(query);
     if (reply === undefined) return;
     if (timelineUpdate !== undefined)
-      return void transport.publish(reply, answerWith([{ ok: true, bytes: utf8(timelineUpdate) }]));
+      return void transport.publish(reply, encodeResults([{ ok: true, bytes: utf8(timelineUpdate) }]));
     const { term, leader } = view().raft;
     const refuse = (reason: RefusalReason): void =>
       void transport.publish(reply, refusal(reason, { term, leader }));

@@ -9,7 +9,7 @@ import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network
 import {
   backlogHeaders,
   batchCostOf,
-  decodeNodeAnswer,
+  decodeNodeResponse,
   decodeNodeStatus,
   NODE_QUESTIONS,
   NODE_STATUSES,
@@ -17,7 +17,7 @@ import {
   encodeProposeRequest,
   encodeReadRequest,
   Subjects,
-  type NodeAnswer,
+  type NodeResponse,
   type NodeStatus,
   type ProposeRequest,
 } from "@quorate/wire";
@@ -66,7 +66,7 @@ function build(startedIn = 2, clusterVersion = 12, owesJump = false) {
       expiredLeases: new ExpiredLeases(),
       clusterVersion: () => clusterVersion,
       owesJump: () => owesJump,
-      answerPart: () => undefined,
+      responsePart: () => undefined,
       partsTransport: network.connect("parts"),
     },
   );
@@ -77,14 +77,14 @@ function build(startedIn = 2, clusterVersion = 12, owesJump = false) {
     batch: Uint8Array,
     sequence = 1,
     more: Partial<ProposeRequest> = {},
-  ): NodeAnswer | undefined => {
-    let answer: NodeAnswer | undefined;
+  ): NodeResponse | undefined => {
+    let response: NodeResponse | undefined;
     const payload = encodeProposeRequest({ expectedTerm: 3 as Term, gateway: 7n, sequence, batch, ...more });
     gateway.request(subjects.node(MEMBER, "propose"), payload, { timeoutMs: 100 }, (result) => {
-      if (result.kind === "answer") answer = decodeNodeAnswer(result.payload);
+      if (result.kind === "answer") response = decodeNodeResponse(result.payload);
     });
     time.advance(200);
-    return answer;
+    return response;
   };
   let sequence = 1;
   /** Has a batch applied after `ms`. @returns The limit for batches that the response names. */
@@ -104,7 +104,7 @@ function build(startedIn = 2, clusterVersion = 12, owesJump = false) {
     const { requester } = told.pop() as Extract<RaftMessage, { kind: "propose" }>;
     requester.span!.committed();
     requester.span!.end(undefined);
-    requester.answer(Uint8Array.of());
+    requester.respond(Uint8Array.of());
     time.advance(1);
     return limit;
   };
@@ -242,7 +242,7 @@ describe("a proposal with stamped commands", () => {
 
   it("is left out with all parts of its message if it has passed an earlier part", () => {
     const { propose, told } = build();
-    const part = (key: string, proposal: number, sequence: number, after: number): NodeAnswer | undefined =>
+    const part = (key: string, proposal: number, sequence: number, after: number): NodeResponse | undefined =>
       propose(puts(key), proposal, { stamps: [{ ...STAMP, sequence, after }] });
     expect(part("second", 2, 9, 1)).toEqual({ kind: "results", results: [] });
     part("third", 3, 9, 2);

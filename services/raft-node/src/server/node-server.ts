@@ -24,19 +24,19 @@ import {
   staleHeaders,
   withoutCommands,
   decodeNodeQuestion,
-  encodeQuestionAnswer,
+  encodeNodeQueryResponse,
   NODE_QUESTIONS,
   NODE_STATUSES,
   PROPOSALS,
   proposeRequestOf,
   type AgedNote,
-  type AnswerPartRequest,
+  type ResponsePartRequest,
   type NodeStatus,
   type ProposeRequest,
   type StaleCommands,
   type Subjects,
   type NodeQuestion,
-  type QuestionAnswer,
+  type NodeQueryResult,
   type SiteOrder,
   type Note,
 } from "@quorate/wire";
@@ -49,7 +49,7 @@ import { DeliveryWindow } from "./delivery-window";
 import { WriteFence } from "./write-fence";
 import type { Requester, RaftMessage } from "../messages/raft-messages";
 import { startRequestSpan } from "../meters/request-span";
-import { answerWith, refusal } from "../messages/node-answers";
+import { encodeResults, refusal } from "../messages/node-answers";
 
 export interface NodeServerDependencies {
   readonly subjects: Subjects;
@@ -76,9 +76,9 @@ export interface NodeServerDependencies {
   /** Returns this member's metrics as text. */
   readonly metrics: () => string;
   readonly expiredLeases: Pick<ExpiredLeases, "after">;
-  readonly timeline?: { answer(json: string): string } | undefined;
+  readonly timeline?: { respond(json: string): string } | undefined;
   /** Returns a part of a large response of this member. */
-  readonly answerPart: (request: AnswerPartRequest, send?: (bytes: Uint8Array) => void) => void;
+  readonly responsePart: (request: ResponsePartRequest, send?: (bytes: Uint8Array) => void) => void;
   /** Sends the parts of large responses, so that Raft's messages do not wait behind them. */
   readonly partsTransport: Transport;
   /** The applied cluster version. New entries are applied under this version or a later one. */
@@ -158,7 +158,7 @@ export class NodeServer {
     const request = proposal ? proposeRequestOf(proposal) : tryDecode(decodeProposeRequest, message.payload);
     let stale: StaleCommands | undefined = undefined;
     const requester = this.#requester(message, "propose", request?.gateway, () => stale);
-    if (request === undefined) return requester.answer(malformed());
+    if (request === undefined) return requester.respond(malformed());
     // This must be the first check. The sender of a refused request has been told, so a repeated delivery of it must not be
     // accepted.
     if (!this.#deliveries.first(request.gateway, request.sequence)) return;
@@ -170,12 +170,12 @@ export class NodeServer {
     if (isOldVersion(clusterVersion) || this.dependencies.owesJump())
       return this.#refuse(requester, "configuration-pending");
     // Usually the gateway runs a newer build than some member. That member could not apply the entry.
-    if (!isApplicable(request.batch, clusterVersion)) return requester.answer(malformed());
+    if (!isApplicable(request.batch, clusterVersion)) return requester.respond(malformed());
     stale = this.#findStaleCommands(request);
     const { batch, traces } = stale ? withoutCommands(request, isStaleAt(request.stamps!, stale)) : request;
     if (stale !== undefined && batch.length === 0) {
       requester.span?.end("stale");
-      return requester.answer(answerWith([]));
+      return requester.respond(encodeResults([]));
     }
     this.dependencies.raft.tell({
       kind: "propose",
@@ -185,7 +185,7 @@ export class NodeServer {
           ? withTraces(batch, traces)
           : lastingPayload({ payload: batch, isLasting: message.isLasting }, this.#entryMemory),
       requester: {
-        answer: requester.answer,
+        respond: requester.respond,
         span: requester.span,
         answerAs: request.answerAs,
         leavesUnread: request.leavesUnread,
@@ -207,13 +207,13 @@ export class NodeServer {
   #refuse(requester: Requester, reason: "restarted" | "configuration-pending"): void {
     const { term, leader } = this.dependencies.status();
     requester.span?.end(reason);
-    requester.answer(refusal(reason, { term, leader }));
+    requester.respond(refusal(reason, { term, leader }));
   }
 
   #read(message: InboundMessage): void {
     const requester = this.#requester(message, "read");
     const request = tryDecode(decodeReadRequest, message.payload);
-    if (request === undefined) return requester.answer(malformed());
+    if (request === undefined) return requester.respond(malformed());
     const { serializable, minRevision = 0, part } = request;
     if (part !== undefined) return this.#servePart(part, message.reply);
     if (this.dependencies.owesJump() && request.reads.some(({ kind }) => kind !== "auth"))
@@ -228,19 +228,19 @@ export class NodeServer {
     });
   }
 
-  #servePart(part: AnswerPartRequest, reply: string | undefined): void {
-    const { answerPart, partsTransport } = this.dependencies;
-    if (reply === undefined) answerPart(part);
-    else answerPart(part, (bytes) => partsTransport.publish(reply, bytes, { lasting: true }));
+  #servePart(part: ResponsePartRequest, reply: string | undefined): void {
+    const { responsePart, partsTransport } = this.dependencies;
+    if (reply === undefined) responsePart(part);
+    else responsePart(part, (bytes) => partsTransport.publish(reply, bytes, { lasting: true }));
   }
 
   #lease(message: InboundMessage): void {
     const requester = this.#requester(message, "lease");
     const request = tryDecode(decodeLeaseRequest, message.payload);
-    if (request === undefined) return requester.answer(malformed());
+    if (request === undefined) return requester.respond(malformed());
     if (this.dependencies.owesJump()) return this.#refuse(requester, "configuration-pending");
     const { queries, answerAs } = request;
-    if (queries.length === 0) return requester.answer(answerWith([]));
+    if (queries.length === 0) return requester.respond(encodeResults([]));
     this.dependencies.lessor.handle({
       kind: "query",
       queries,
@@ -249,13 +249,13 @@ export class NodeServer {
   }
 
   #membership(message: InboundMessage): void {
-    const requester: Requester = { answer: this.#createResponder(message), span: undefined };
+    const requester: Requester = { respond: this.#createResponder(message), span: undefined };
     const request = tryDecode(decodeMembershipOrder, message.payload);
-    if (request === undefined) return requester.answer(malformed());
+    if (request === undefined) return requester.respond(malformed());
     if (request.order.kind === "site")
-      return void this.dependencies.takeSiteOrder(request.order).then(requester.answer);
+      return void this.dependencies.takeSiteOrder(request.order).then(requester.respond);
     if (request.order.kind === "witness")
-      return void this.dependencies.takeWitnessOrder(request.order.address).then(requester.answer);
+      return void this.dependencies.takeWitnessOrder(request.order.address).then(requester.respond);
     if (request.order.kind === "move-leader") this.dependencies.leaderChosen?.(request.order.to);
     this.dependencies.raft.tell({ kind: "membership", order: request, requester });
   }
@@ -264,16 +264,16 @@ export class NodeServer {
     const { transport, status, directPeers } = this.dependencies;
     const { payload, reply } = message;
     const packed = NODE_QUESTIONS.valueIn(message);
-    const answer = this.#answerQuery(packed ?? tryDecode(decodeNodeQuestion, payload) ?? { kind: "status" });
+    const response = this.#respondToQuery(packed ?? tryDecode(decodeNodeQuestion, payload) ?? { kind: "status" });
     if (reply === undefined) return;
     const nodeStatus = status();
     const statusResponse = { directPeers: directPeers().map(wireId), witness: nodeStatus.witness ?? null };
     const fullStatus: NodeStatus = { statusResponse, ...nodeStatus };
     if (packed?.kind === "status") publishPayload(transport, reply, NODE_STATUSES.pack(fullStatus));
-    else transport.publish(reply, encodeQuestionAnswer(fullStatus, answer));
+    else transport.publish(reply, encodeNodeQueryResponse(fullStatus, response));
   }
 
-  #answerQuery(query: NodeQuestion): QuestionAnswer {
+  #respondToQuery(query: NodeQuestion): NodeQueryResult {
     const { metrics, timeline, backupMemory, expiredLeases } = this.dependencies;
     const reports = (): AgedNote[] => [
       ...(contained("metrics", () => [this.#machineReport()]) ?? []),
@@ -288,7 +288,7 @@ export class NodeServer {
       case "metrics":
         return { metrics: metrics(), notes: reports() };
       case "timeline":
-        return { timeline: timeline?.answer(query.query) };
+        return { timeline: timeline?.respond(query.query) };
       case "backups":
         return { backups: backupMemory?.(query.query) };
       case "expired-leases":
@@ -320,17 +320,17 @@ export class NodeServer {
       const stale = staleCommands?.();
       return stale === undefined ? batchLimitHeaders : { ...batchLimitHeaders, ...staleHeaders(stale) };
     };
-    return { answer: this.#createResponder(message, headers), span: waits };
+    return { respond: this.#createResponder(message, headers), span: waits };
   }
 
   /** Returns the headers for the response to a proposal. They tell the gateway if its batches must be smaller. */
   #proposalHeaders(gateway: bigint, { headers, appliedAfterMs }: RequestWaits): Headers | undefined {
-    if (appliedAfterMs !== undefined) this.#batchLimit.answered(appliedAfterMs);
+    if (appliedAfterMs !== undefined) this.#batchLimit.recordLatency(appliedAfterMs);
     const cost = this.#batchLimit.costFor(gateway, this.dependencies.clock.now());
     return cost < BATCH_COST.max ? { ...headers, ...batchCostHeaders(cost) } : headers;
   }
 
-  #createResponder({ reply }: InboundMessage, headers?: () => Headers | undefined): Requester["answer"] {
+  #createResponder({ reply }: InboundMessage, headers?: () => Headers | undefined): Requester["respond"] {
     const { transport } = this.dependencies;
     return (bytes) => {
       if (reply !== undefined) transport.publish(reply, bytes, { lasting: true, headers: headers?.() });

@@ -3,7 +3,7 @@ import { NONE } from "@quorate/lifecycle";
 import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import { UNFOUNDED, type Membership } from "@quorate/state-machine";
-import { decodeNodeAnswer, decodeSiteResult, Subjects } from "@quorate/wire";
+import { decodeNodeResponse, decodeSiteResult, Subjects } from "@quorate/wire";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import type { NodeView } from "../messages/raft-messages";
 import { SiteOrders } from "./site-orders";
@@ -67,8 +67,8 @@ function running(numbers: number[], membership = MEMBERSHIP) {
       await new Promise((resolve) => setImmediate(resolve));
       time.advance(100);
     }
-    const answer = decodeNodeAnswer(await taken) as unknown as { results: [{ bytes: Uint8Array }] };
-    return decodeSiteResult(answer.results[0].bytes);
+    const response = decodeNodeResponse(await taken) as unknown as { results: [{ bytes: Uint8Array }] };
+    return decodeSiteResult(response.results[0].bytes);
   };
   return { members, sources, begun, failOver };
 }

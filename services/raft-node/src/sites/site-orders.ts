@@ -20,7 +20,7 @@ import {
 } from "@quorate/wire";
 import * as z from "zod";
 import { askFounding, serveFounding } from "../messages/founding-subject";
-import { answerWith, refusal } from "../messages/node-answers";
+import { encodeResults, refusal } from "../messages/node-answers";
 import { ownChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { judgeFailover } from "./failover-rules";
 import { hasStandbys, judgeSwitch, type SiteReport } from "./site-rules";
@@ -127,8 +127,8 @@ export class SiteOrders {
   open(): void {
     const { view } = this.dependencies;
     const self = view().raft.memberId;
-    this.#subscription = serveFounding(this.dependencies, self, ["sites", SITE_QUERY], (query, answer) => {
-      if (isSameCluster(query.cluster, this.lineage)) void this.#answerQuery(query).then(answer);
+    this.#subscription = serveFounding(this.dependencies, self, ["sites", SITE_QUERY], (query, respond) => {
+      if (isSameCluster(query.cluster, this.lineage)) void this.#respondToQuery(query).then(respond);
     });
     this.applied(view().position);
   }
@@ -169,8 +169,8 @@ export class SiteOrders {
     const { change } = plan;
     return await new Promise((resolve) =>
       raft.tell(
-        ownChange(change, (isApplied, answer) =>
-          resolve(isApplied ? encodeResponse(plan) : Uint8Array.from(answer)),
+        ownChange(change, (isApplied, response) =>
+          resolve(isApplied ? encodeResponse(plan) : Uint8Array.from(response)),
         ),
       ),
     );
@@ -190,25 +190,25 @@ export class SiteOrders {
     const knownProposals = new Set(survey.reports.flatMap((report) => report.abandoned ?? []));
     const abandoned = [...knownProposals].filter((id) => id !== clusterId);
     const proposed = { source, clusterId, seen: abandoned };
-    const answers = await Promise.all(survey.reports.map(({ id }) => this.#queryMember(id, { proposed })));
-    if (answers.some((answer) => answer?.source !== source))
+    const responses = await Promise.all(survey.reports.map(({ id }) => this.#queryMember(id, { proposed })));
+    if (responses.some((response) => response?.source !== source))
       return {
         refusal:
           "a member has stopped, has found a leader, or takes part in another failover. Look at `quorate status`, and try again",
       };
-    const answer = await this.#queryMember(source, { proposed, begin: { abandoned, sites: plan.sites } }, BEGIN_TIMEOUT_MS);
-    if (answer?.begun !== undefined) return { ...plan, clusterId: answer.begun };
+    const response = await this.#queryMember(source, { proposed, begin: { abandoned, sites: plan.sites } }, BEGIN_TIMEOUT_MS);
+    if (response?.begun !== undefined) return { ...plan, clusterId: response.begun };
     return {
       refusal:
-        answer === undefined
+        response === undefined
           ? "the chosen member has not answered, and may have begun the failover. Run the command again: that is safe"
-          : `the chosen member can't begin: ${answer.failure ?? "it has found a leader"}`,
+          : `the chosen member can't begin: ${response.failure ?? "it has found a leader"}`,
     };
   }
 
   async #survey(): Promise<{ readonly membership: Membership; readonly reports: readonly SiteResponse[] }> {
-    const answers = await Promise.all(this.#membership.members.map(({ id }) => this.#queryMember(id, {})));
-    return { membership: this.#membership, reports: answers.filter((answer) => answer !== undefined) };
+    const responses = await Promise.all(this.#membership.members.map(({ id }) => this.#queryMember(id, {})));
+    return { membership: this.#membership, reports: responses.filter((response) => response !== undefined) };
   }
 
   async #queryMember(
@@ -218,11 +218,11 @@ export class SiteOrders {
   ): Promise<SiteResponse | undefined> {
     const { clusterId, mark } = this.lineage;
     const query: SiteQuery = { kind: "site", cluster: { clusterId, mark }, ...fields };
-    if (member === this.dependencies.view().raft.memberId) return await this.#answerQuery(query);
+    if (member === this.dependencies.view().raft.memberId) return await this.#respondToQuery(query);
     return await askFounding(this.dependencies, member, query, SITE_RESPONSE, withinMs);
   }
 
-  async #answerQuery({ proposed, begin }: SiteQuery): Promise<SiteResponse> {
+  async #respondToQuery({ proposed, begin }: SiteQuery): Promise<SiteResponse> {
     const { failover } = this.dependencies;
     const report = this.#buildReport();
     if (proposed === undefined) return { ...report, offer: (this.#offeredClusterId ??= failover?.drawId()) };
@@ -281,5 +281,5 @@ export class SiteOrders {
 }
 
 function encodeResponse(result: SitePlan | SiteRefusal): Uint8Array {
-  return answerWith([{ ok: true, bytes: encodeSiteResult(result) }]);
+  return encodeResults([{ ok: true, bytes: encodeSiteResult(result) }]);
 }

@@ -38,7 +38,7 @@ function build(options: Partial<ChunkOptions> = {}) {
       state,
       reports: {
         tell: (report) => {
-          if (report.kind === "backup-chunk") server.answer(report.id, report.chunk);
+          if (report.kind === "backup-chunk") server.respond(report.id, report.chunk);
         },
       },
       clock: time,
@@ -59,17 +59,17 @@ function build(options: Partial<ChunkOptions> = {}) {
     since = 0,
     sinceIndex?: number,
   ): SnapshotChunk | "gone" | undefined => {
-    let answer: SnapshotChunk | "gone" | undefined;
+    let response: SnapshotChunk | "gone" | undefined;
     gateway.request(
       subject,
       encodeBackupRequest({ kind: "read", transfer, sequence, since, sinceIndex }),
       { timeoutMs: 100 },
       (result) => {
-        if (result.kind === "answer") answer = decodeSnapshotChunk(Uint8Array.from(result.payload));
+        if (result.kind === "answer") response = decodeSnapshotChunk(Uint8Array.from(result.payload));
       },
     );
     time.advance(10);
-    return answer;
+    return response;
   };
   const close = (transfer: number): void => {
     gateway.publish(subject, encodeBackupRequest({ kind: "close", transfer }));

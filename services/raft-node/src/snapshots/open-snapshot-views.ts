@@ -1,8 +1,8 @@
 import type { ActorRef, Clock, Timer } from "@quorate/base";
-import { answerFailed } from "../answers/answer-failure";
+import { reportResponseFailure } from "../answers/answer-failure";
 import type { BackgroundPace } from "../disk/background-pace";
 import type { AppliedState } from "../disk/applied-state";
-import type { AnswerFailedReport } from "../messages/applier-messages";
+import type { ResponseFailedReport } from "../messages/applier-messages";
 import type { ChunkRowsOptions } from "./chunk-rows";
 import { SnapshotView } from "./snapshot-view";
 
@@ -37,7 +37,7 @@ export class OpenSnapshotViews<Reader> {
     private readonly options: ChunkOptions & { readonly purpose: "snapshot" | "backup" },
     private readonly dependencies: {
       readonly state: AppliedState;
-      readonly reports: ActorRef<AnswerFailedReport>;
+      readonly reports: ActorRef<ResponseFailedReport>;
       readonly clock: Clock;
       readonly background?: BackgroundPace;
       /** Returns a view's current share of the memory for chunks. See {@link SnapshotView}. */
@@ -62,7 +62,7 @@ export class OpenSnapshotViews<Reader> {
     const { state, reports, background, chunkBytes } = this.dependencies;
     const { purpose } = this.options;
     const failed = (error: unknown): void => {
-      answerFailed(reports, `a chunk of a ${purpose}`, error);
+      reportResponseFailure(reports, `a chunk of a ${purpose}`, error);
       this.giveUp(reader);
     };
     try {
@@ -73,7 +73,7 @@ export class OpenSnapshotViews<Reader> {
       this.#views.set(reader, { transfer, view, timer: this.#idleTimer(reader) });
       return true;
     } catch (error) {
-      answerFailed(reports, `a ${purpose}`, error);
+      reportResponseFailure(reports, `a ${purpose}`, error);
       return false;
     }
   }

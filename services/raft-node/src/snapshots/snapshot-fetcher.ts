@@ -14,7 +14,7 @@ export interface SnapshotFetcherOptions {
   /** Limits the speed, so that Raft's own messages go first. */
   readonly bytesPerSecondMax: number;
   /** The timeout of one request, and the time after which the fetch is given up. See {@link ChunkFetcher}. */
-  readonly answerMs: number;
+  readonly responseTimeoutMs: number;
   readonly giveUpMs: number;
 }
 
@@ -144,12 +144,12 @@ export class SnapshotFetcher {
   }
 
   #chunkFetcher({ from, transfer }: FetchEffect): ChunkFetcher {
-    const { clusterId, memberId, answerMs, giveUpMs } = this.options;
+    const { clusterId, memberId, responseTimeoutMs, giveUpMs } = this.options;
     return new ChunkFetcher(
       {
         subject: this.dependencies.subjects.snapshot(memberId, from),
         request: (sequence, part) => encodeSnapshotChunkRequest({ clusterId, transfer, sequence, part }),
-        answerMs,
+        retryAfterMs: responseTimeoutMs,
         giveUpMs,
       },
       this.dependencies,

@@ -9,7 +9,7 @@ import {
   SNAPSHOT_COLUMNS,
   withoutTokenKey,
 } from "@quorate/state-machine";
-import type { AnswerFailedReport } from "../messages/applier-messages";
+import type { ResponseFailedReport } from "../messages/applier-messages";
 import type { BackgroundPace } from "../disk/background-pace";
 import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
@@ -34,7 +34,7 @@ export class SnapshotHandler {
     options: ChunkOptions,
     private readonly dependencies: {
       readonly state: AppliedState;
-      readonly reports: ActorRef<SnapshotReport | AnswerFailedReport>;
+      readonly reports: ActorRef<SnapshotReport | ResponseFailedReport>;
       readonly clock: Clock;
       /** Default: chunks are made as fast as they are requested. */
       readonly background?: BackgroundPace;

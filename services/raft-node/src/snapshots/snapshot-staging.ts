@@ -4,8 +4,8 @@ import type { Configuration, SnapshotHead } from "@quorate/raft";
 import { isStateColumn, type StateColumn } from "@quorate/state-machine";
 import type { KeyValueBatch, KeyValueStore } from "@quorate/storage";
 import { chainChunk, decodeSnapshotChunk, decodeSnapshotRows, type SnapshotSummary } from "@quorate/wire";
-import { answerFailed } from "../answers/answer-failure";
-import type { AnswerFailedReport } from "../messages/applier-messages";
+import { reportResponseFailure } from "../answers/answer-failure";
+import type { ResponseFailedReport } from "../messages/applier-messages";
 import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotReport } from "../messages/snapshot-messages";
 
@@ -29,7 +29,7 @@ export class SnapshotStaging {
   constructor(
     private readonly dependencies: {
       readonly state: AppliedState;
-      readonly reports: ActorRef<SnapshotReport | AnswerFailedReport>;
+      readonly reports: ActorRef<SnapshotReport | ResponseFailedReport>;
     },
   ) {}
 
@@ -96,7 +96,7 @@ export class SnapshotStaging {
       return chunk.summary === undefined ? undefined : this.#finish(incoming, store, chunk.summary);
     } catch (error) {
       if (error instanceof DecodeError) return error.message;
-      return answerFailed(this.dependencies.reports, "a snapshot of another member", error);
+      return reportResponseFailure(this.dependencies.reports, "a snapshot of another member", error);
     }
   }
 

@@ -38,27 +38,27 @@ function build(isSlow: boolean, background?: BackgroundPace) {
     { transfer: 1, columns: ["latest", "history", "event"], chunkBytesMax: 30, windowChunks: 4 },
     { store, position, failed, background },
   );
-  const answers: ReturnType<typeof decodeSnapshotChunk>[] = [];
+  const responses: ReturnType<typeof decodeSnapshotChunk>[] = [];
   const request = (...sequences: number[]): void => {
     for (const sequence of sequences)
-      view.request(sequence, (chunk) => answers.push(decodeSnapshotChunk(chunk!)));
+      view.request(sequence, (chunk) => responses.push(decodeSnapshotChunk(chunk!)));
   };
-  return { view, disk, failed, answers, request };
+  return { view, disk, failed, responses, request };
 }
 
 describe("SnapshotView", () => {
   it("makes the same chunks if rows must be loaded, with one load at a time", () => {
     const [fast, slow] = [build(false), build(true)];
     for (const { request } of [fast, slow]) request(1, 0, 2, 1, 3);
-    expect(slow.answers).toEqual([]);
+    expect(slow.responses).toEqual([]);
 
     while (slow.disk.loads.length > 0) {
       expect(slow.disk.loads).toHaveLength(1);
       slow.disk.loads.pop()!();
     }
 
-    expect(slow.answers).toEqual(fast.answers);
-    const chunks = slow.answers.filter((chunk) => chunk !== "gone");
+    expect(slow.responses).toEqual(fast.responses);
+    const chunks = slow.responses.filter((chunk) => chunk !== "gone");
     const sizes = chunks.map(({ rows }) => decodeSnapshotRows(rows).flatMap(({ keys }) => keys).length);
     expect(sizes).toEqual([3, 3, 3, 3, 1]);
     expect(chunks.at(-1)!.summary).toMatchObject({ rows: 10, bytes: 100 });
@@ -67,37 +67,37 @@ describe("SnapshotView", () => {
   it("rests after each chunk while the member has clients, also with rows that must be loaded", () => {
     const time = new VirtualTime();
     const pace = new BackgroundPace({ stepPauseMs: 4 }, { clock: time, scheduler: time });
-    const { view, disk, answers, request } = build(true, pace);
-    const answersAfter = (ms: number): number => {
+    const { view, disk, responses, request } = build(true, pace);
+    const respondsAfter = (ms: number): number => {
       time.advance(ms);
       while (disk.loads.length > 0) disk.loads.pop()!();
-      return answers.length;
+      return responses.length;
     };
     pace.requested();
     request(0, 1, 2, 3);
 
-    expect([0, 3, 1, 3, 1].map(answersAfter)).toEqual([1, 1, 2, 2, 3]);
+    expect([0, 3, 1, 3, 1].map(respondsAfter)).toEqual([1, 1, 2, 2, 3]);
     view[Symbol.dispose]();
-    expect([answersAfter(100), answers.at(-1)]).toEqual([4, "gone"]);
+    expect([respondsAfter(100), responses.at(-1)]).toEqual([4, "gone"]);
   });
 
   it("tells waiting requests that it is gone when it is closed", () => {
-    const { view, answers, request } = build(true);
+    const { view, responses, request } = build(true);
     request(0, 1);
 
     view[Symbol.dispose]();
 
-    expect(answers).toEqual(["gone", "gone"]);
+    expect(responses).toEqual(["gone", "gone"]);
   });
 
   it("reports a failed load, and doesn't take it for the end of the rows", () => {
-    const { disk, failed, answers, request } = build(true);
+    const { disk, failed, responses, request } = build(true);
     request(0, 1);
 
     disk.error = new Error("damaged");
     disk.loads.pop()!();
 
     expect(failed.mock.calls).toEqual([[disk.error]]);
-    expect(answers).toEqual(["gone", "gone"]);
+    expect(responses).toEqual(["gone", "gone"]);
   });
 });

@@ -22,7 +22,7 @@ export interface SnapshotViewOptions extends ChunkRowsOptions {
 interface ChunkRequest {
   readonly sequence: number;
   readonly part: PartRange | undefined;
-  readonly answer: (chunk: Uint8Array | undefined) => void;
+  readonly respond: (chunk: Uint8Array | undefined) => void;
 }
 
 /**
@@ -65,14 +65,14 @@ export class SnapshotView implements Disposable {
    *
    * @param part Default: the whole chunk.
    */
-  request(sequence: number, respond: ChunkRequest["answer"], part?: PartRange): void {
-    if (this.#requests.push({ sequence, answer: respond, part }) === 1) this.#serveRequests();
+  request(sequence: number, respond: ChunkRequest["respond"], part?: PartRange): void {
+    if (this.#requests.push({ sequence, respond, part }) === 1) this.#serveRequests();
   }
 
   [Symbol.dispose](): void {
     this.#pauseTimer?.cancel();
     this.#source[Symbol.dispose]();
-    for (const { sequence, answer: respond } of this.#requests.splice(0))
+    for (const { sequence, respond } of this.#requests.splice(0))
       respond(encodeSnapshotGone(this.options.transfer, sequence));
   }
 
@@ -87,7 +87,7 @@ export class SnapshotView implements Disposable {
       const oldest = this.#produced - this.#window.length;
       const chunk = this.#window[first.sequence - oldest];
       const isLast = this.#source.total !== undefined && first.sequence === this.#produced - 1;
-      first.answer(chunk && encodeChunkPart(chunk, first.part, isLast));
+      first.respond(chunk && encodeChunkPart(chunk, first.part, isLast));
     }
   }
 

@@ -51,7 +51,7 @@ function build(options: { readonly rows: number; readonly tamper?: (chunk: Uint8
     sent.push(report);
     if (report.kind !== "snapshot-chunk") return;
     const { chunk } = report;
-    server.answer(report.id, chunk && options.tamper ? options.tamper(chunk) : chunk);
+    server.respond(report.id, chunk && options.tamper ? options.tamper(chunk) : chunk);
   });
   const identity = { clusterId: CLUSTER };
   const server = snapshotServer(
@@ -75,7 +75,7 @@ function build(options: { readonly rows: number; readonly tamper?: (chunk: Uint8
       memberId: RECEIVER,
       windowChunks: 8,
       bytesPerSecondMax: 100_000,
-      answerMs: 200,
+      responseTimeoutMs: 200,
       giveUpMs: 3000,
     },
     {

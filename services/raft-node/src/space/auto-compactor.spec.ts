@@ -3,13 +3,13 @@ import type { Revision } from "@quorate/mvcc";
 import type { Role, Term } from "@quorate/raft";
 import type { Command } from "@quorate/state-machine";
 import { SILENT_LOGGER } from "@quorate/telemetry";
-import { decodeCommandBatch, encodeNodeAnswer, type NodeAnswer } from "@quorate/wire";
+import { decodeCommandBatch, encodeNodeResponse, type NodeResponse } from "@quorate/wire";
 import { compactionSchedule, type ScheduledCompaction } from "./auto-compaction";
 import { Ticker } from "../messages/ticker";
 import { AutoCompactor } from "./auto-compactor";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 
-const SUCCESS: NodeAnswer = { kind: "results", results: [{ ok: true, bytes: new Uint8Array(0) }] };
+const SUCCESS: NodeResponse = { kind: "results", results: [{ ok: true, bytes: new Uint8Array(0) }] };
 
 /** A member's compactor in virtual time. The store gets one revision per second. */
 class Bench {
@@ -19,7 +19,7 @@ class Bench {
   term = 7 as Term;
   compactRevision = -1;
   /** The response to a proposal. `undefined`: no response comes. */
-  outcome: NodeAnswer | undefined = SUCCESS;
+  outcome: NodeResponse | undefined = SUCCESS;
 
   constructor(wanted: ScheduledCompaction) {
     const schedule = compactionSchedule(wanted, this.time.now());
@@ -32,7 +32,7 @@ class Bench {
         tell: (message) => {
           if (message.kind !== "propose") throw new Error(`unexpected ${message.kind}`);
           this.proposals.push(message);
-          if (this.outcome !== undefined) message.requester.answer(encodeNodeAnswer(this.outcome));
+          if (this.outcome !== undefined) message.requester.respond(encodeNodeResponse(this.outcome));
         },
       },
     });
@@ -79,7 +79,7 @@ describe("AutoCompactor", () => {
     expect(bench.compactedWithin(10)).toEqual([361]);
   });
 
-  it.each<[string, NodeAnswer | undefined]>([
+  it.each<[string, NodeResponse | undefined]>([
     ["refused", { kind: "refused", refusal: { reason: "overloaded", term: 7 as Term, leader: undefined } }],
     ["silent", undefined],
     ["failed", { kind: "results", results: [{ ok: false, failure: { code: "internal", detail: "" } }] }],

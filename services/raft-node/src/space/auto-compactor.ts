@@ -3,7 +3,7 @@ import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import type { Logger } from "@quorate/telemetry";
-import { decodeNodeAnswer } from "@quorate/wire";
+import { decodeNodeResponse } from "@quorate/wire";
 import { compactionSchedule, type ScheduledCompaction, type CompactionSchedule } from "./auto-compaction";
 import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { Ticker } from "../messages/ticker";
@@ -58,7 +58,7 @@ export function proposeCompaction(
   done: (failure: string | undefined) => void,
 ): void {
   const bytes = etcdserverpb.CompactionRequest.encode({ revision }).finish();
-  raft.tell(ownProposal(term, [{ kind: "compact", bytes }], (answer) => done(decodeFailureReason(answer))));
+  raft.tell(ownProposal(term, [{ kind: "compact", bytes }], (response) => done(decodeFailureReason(response))));
 }
 
 /** Creates the ticker that drives automatic compaction. It takes the first sample of the revision now, and the others once it is started. */
@@ -76,9 +76,9 @@ export function autoCompactionTicker(
 
 /** Returns why a compaction has failed, or `undefined` if the store is compacted, by this leader or by a client. */
 function decodeFailureReason(bytes: Uint8Array): string | undefined {
-  const answer = decodeNodeAnswer(bytes);
-  if (answer.kind === "refused") return answer.refusal.reason;
-  const [result] = answer.results;
+  const response = decodeNodeResponse(bytes);
+  if (response.kind === "refused") return response.refusal.reason;
+  const [result] = response.results;
   if (result === undefined) return "no result";
   return result.ok || result.failure.code === "compacted" ? undefined : result.failure.code;
 }

@@ -4,9 +4,9 @@ import type { Term } from "@quorate/raft";
 import type { Alarm } from "@quorate/state-machine";
 import {
   decodeCommandBatch,
-  decodeNodeAnswer,
+  decodeNodeResponse,
   encodeCommandBatch,
-  encodeNodeAnswer,
+  encodeNodeResponse,
   type RawCommand,
 } from "@quorate/wire";
 import { QuotaMargin } from "./quota-margin";
@@ -21,14 +21,14 @@ const WRAPPED = ["deactivate", "txn", "activate"];
 /** A leader whose store is at its quota of 100 bytes, and which has applied its whole log. */
 class Leader {
   readonly margin = new QuotaMargin({ min: 90, max: 125 });
-  readonly answers: Uint8Array[] = [];
+  readonly responses: Uint8Array[] = [];
   term = 1 as Term;
   lastIndex = 10;
   appliedIndex = 10;
   condition = { storedBytes: 100, alarms: [ALARM], isAuthEnabled: false, authVersion: 2 };
 
   admit(...commands: RawCommand[]) {
-    const requester = { answer: (bytes: Uint8Array) => void this.answers.push(bytes), span: undefined };
+    const requester = { respond: (bytes: Uint8Array) => void this.responses.push(bytes), span: undefined };
     const entry = this.margin.admit({ data: encodeCommandBatch(commands), requester }, this);
     this.lastIndex += 1;
     return entry;
@@ -55,9 +55,9 @@ describe("the margin beyond the quota", () => {
       kind: "refused",
       refusal: { reason: "overloaded", term: leader.term, leader: undefined },
     } as const;
-    requester.answer(encodeNodeAnswer({ kind: "results", results }));
-    requester.answer(encodeNodeAnswer(refused));
-    expect(leader.answers.map(decodeNodeAnswer)).toEqual([
+    requester.respond(encodeNodeResponse({ kind: "results", results }));
+    requester.respond(encodeNodeResponse(refused));
+    expect(leader.responses.map(decodeNodeResponse)).toEqual([
       { kind: "results", results: [results[0], results[2]] },
       refused,
     ]);

@@ -1,9 +1,9 @@
 import { encodeAlarmRequest, hasMarginMark, tryDecode } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import type { Alarm, AlarmRequest, StoreCondition } from "@quorate/state-machine";
-import { decodeNodeAnswer, decodeRawCommandBatch, encodeCommandBatch, type RawCommand } from "@quorate/wire";
+import { decodeNodeResponse, decodeRawCommandBatch, encodeCommandBatch, type RawCommand } from "@quorate/wire";
 import type { Requester } from "../messages/raft-messages";
-import { answerWith } from "../messages/node-answers";
+import { encodeResults } from "../messages/node-answers";
 
 /** The data of a proposed entry, and the requester that waits for its response. */
 export interface ProposedEntry {
@@ -75,11 +75,11 @@ function withoutAlarms(
   const deactivations = changes("deactivate");
   const activations = changes("activate");
   const rewritten = commands.flatMap((command) => (mayUseMargin(command) ? [...deactivations, command, ...activations] : [command]));
-  const answer = (bytes: Uint8Array): void => {
-    const decoded = decodeNodeAnswer(bytes);
-    if (decoded.kind === "refused") return requester.answer(bytes);
+  const respond = (bytes: Uint8Array): void => {
+    const decoded = decodeNodeResponse(bytes);
+    if (decoded.kind === "refused") return requester.respond(bytes);
     const results = decoded.results.filter((_, position) => rewritten[position]!.kind !== "alarm");
-    requester.answer(answerWith(results));
+    requester.respond(encodeResults(results));
   };
-  return { data: encodeCommandBatch(rewritten), requester: { ...requester, answer } };
+  return { data: encodeCommandBatch(rewritten), requester: { ...requester, respond } };
 }

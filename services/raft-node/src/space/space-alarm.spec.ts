@@ -1,7 +1,7 @@
 import { etcdserverpb } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import type { Alarm, StoreCondition } from "@quorate/state-machine";
-import { decodeCommandBatch, encodeCommandBatch, encodeNodeAnswer, type RawCommand } from "@quorate/wire";
+import { decodeCommandBatch, encodeCommandBatch, encodeNodeResponse, type RawCommand } from "@quorate/wire";
 import type { Requester, RaftMessage } from "../messages/raft-messages";
 import { SpaceAlarm, type AlarmClearing } from "./space-alarm";
 
@@ -64,7 +64,7 @@ const deletion: RawCommand = {
   kind: "delete-range",
   bytes: etcdserverpb.DeleteRangeRequest.encode({ key: new Uint8Array(500) }).finish(),
 };
-const refusal = encodeNodeAnswer({
+const refusal = encodeNodeResponse({
   kind: "refused",
   refusal: { reason: "overloaded", term: TERM, leader: undefined },
 });
@@ -105,7 +105,7 @@ describe("SpaceAlarm", () => {
     const bench = new Bench().lead().store(QUOTA);
     const first = bench.beforePut();
     expect(bench.beforePut()).toBeUndefined();
-    first!.requester.answer(refusal);
+    first!.requester.respond(refusal);
     expect(bench.beforePut()).toBeDefined();
     expect(bench.lead(6 as Term).beforePut(0, 6 as Term)).toBeDefined();
     bench.store(QUOTA, [OTHER]);
@@ -126,7 +126,7 @@ describe("SpaceAlarm", () => {
     const bench = new Bench().lead().store(0, [OWN]);
     bench.quota.tick();
     expect(bench.proposals).toHaveLength(1);
-    bench.proposals[0]!.requester.answer(refusal);
+    bench.proposals[0]!.requester.respond(refusal);
     bench.quota.tick();
     expect(bench.proposals).toHaveLength(2);
   });

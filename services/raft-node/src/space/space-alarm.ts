@@ -2,7 +2,7 @@ import type { ActorRef } from "@quorate/base";
 import { encodeAlarmRequest } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import type { AlarmRequest, StoreCondition } from "@quorate/state-machine";
-import { decodeNodeAnswer, encodeCommandBatch, encodeQuotaCommand } from "@quorate/wire";
+import { decodeNodeResponse, encodeCommandBatch, encodeQuotaCommand } from "@quorate/wire";
 import { ownProposal, type LeadershipChange, type RaftMessage } from "../messages/raft-messages";
 import { costOfBatch, costOfBatchMax } from "./quota-cost";
 import { QuotaMargin, type ProposedEntry } from "./quota-margin";
@@ -109,12 +109,12 @@ export class SpaceAlarm {
     const { term } = this.#leadership;
     if (term === this.#countingTerm) return;
     this.#countingTerm = term;
-    const answer = (bytes: Uint8Array): void => {
+    const respond = (bytes: Uint8Array): void => {
       if (this.#countingTerm === term) this.#countingTerm = undefined;
-      if (decodeNodeAnswer(bytes).kind !== "refused") this.#countKeys();
+      if (decodeNodeResponse(bytes).kind !== "refused") this.#countKeys();
     };
     const bytes = encodeQuotaCommand({ action: "count" });
-    this.dependencies.raft.tell(ownProposal(term, [{ kind: "quota", bytes }], answer));
+    this.dependencies.raft.tell(ownProposal(term, [{ kind: "quota", bytes }], respond));
   }
 
   /** Clears the alarm once there is space again, whichever member raised it. */
@@ -133,12 +133,12 @@ export class SpaceAlarm {
   #createAlarmEntry(action: AlarmRequest["action"], requests: readonly AlarmRequest[]): ProposedEntry {
     const proposal: AlarmProposal = { action };
     this.#proposal = proposal;
-    const answer = (): void => {
+    const respond = (): void => {
       if (this.#proposal === proposal) this.#proposal = undefined;
     };
     const data = encodeCommandBatch(
       requests.map((request) => ({ kind: "alarm", bytes: encodeAlarmRequest(request) })),
     );
-    return { data, requester: { answer, span: undefined } };
+    return { data, requester: { respond, span: undefined } };
   }
 }

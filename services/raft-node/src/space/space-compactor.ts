@@ -83,7 +83,7 @@ export class SpaceCompactor {
    * The cost of the proposals that are answered, but not yet part of `#size`: the applier reports the responses before the new size.
    * `undefined` except between these two reports.
    */
-  #answeredBytes: number | undefined;
+  #uncountedBytes: number | undefined;
 
   constructor(
     private readonly policy: SpacePolicy,
@@ -104,14 +104,14 @@ export class SpaceCompactor {
   }
 
   /** Called when the applier reports responses. {@link applied} follows. */
-  answering(): void {
-    this.#answeredBytes ??= 0;
+  onResponses(): void {
+    this.#uncountedBytes ??= 0;
   }
 
   applied(size: StoreSize): void {
     const before = this.#size;
     this.#size = size;
-    this.#answeredBytes = undefined;
+    this.#uncountedBytes = undefined;
     this.#writtenBytes += Math.max(0, size.storedBytes - before.storedBytes);
     if (size.compactRevision > before.compactRevision) this.#freedAt = this.dependencies.clock.now();
     if (this.#hasChanged) this.look();
@@ -160,7 +160,7 @@ export class SpaceCompactor {
     // A proposal of an earlier term may never be answered.
     if (term > this.#pending.term) this.#pending = { term, bytes: 0 };
     const pending = this.#pending;
-    const inFlightBytes = pending.bytes + (this.#answeredBytes ?? 0);
+    const inFlightBytes = pending.bytes + (this.#uncountedBytes ?? 0);
     const leftBytes = freeBytes - inFlightBytes;
     // While the store is half empty, the exact cost doesn't matter.
     const isFarFromQuota = leftBytes - costOfBatchMax(data) > quotaBytes / 2;
@@ -173,12 +173,12 @@ export class SpaceCompactor {
         return undefined;
     }
     pending.bytes += cost;
-    const answer = (bytes: Uint8Array): void => {
+    const respond = (bytes: Uint8Array): void => {
       pending.bytes -= cost;
-      if (this.#answeredBytes !== undefined) this.#answeredBytes += cost;
-      requester.answer(bytes);
+      if (this.#uncountedBytes !== undefined) this.#uncountedBytes += cost;
+      requester.respond(bytes);
     };
-    return { ...proposal, requester: { ...requester, answer } };
+    return { ...proposal, requester: { ...requester, respond } };
   }
 
   /** While NOSPACE is active, members refuse single requests. So the leader needn't refuse a whole proposal. */

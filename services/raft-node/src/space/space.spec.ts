@@ -6,9 +6,9 @@ import type { Alarm, AppliedPosition, StoreCondition } from "@quorate/state-mach
 import { SILENT_LOGGER } from "@quorate/telemetry";
 import {
   decodeCommandBatch,
-  decodeNodeAnswer,
+  decodeNodeResponse,
   encodeCommandBatch,
-  encodeNodeAnswer,
+  encodeNodeResponse,
   type Room,
 } from "@quorate/wire";
 import type { ApplierMessage } from "../messages/applier-messages";
@@ -100,7 +100,7 @@ class Bench {
   admits(bytes: number): boolean {
     let refusal: unknown;
     const requester = {
-      answer: (answer: Uint8Array) => void (refusal = decodeNodeAnswer(answer)),
+      respond: (response: Uint8Array) => void (refusal = decodeNodeResponse(response)),
       span: undefined,
     };
     this.space
@@ -190,8 +190,8 @@ describe("the mode space", () => {
     const bench = new Bench(SPACE);
     bench.run(40, 20_000);
     expect([100_000, 100_000, 1000].map((bytes) => bench.admits(bytes))).toEqual([true, false, true]);
-    bench.space.answering();
-    bench.proposals[0]!.requester.answer(encodeNodeAnswer({ kind: "results", results: [] }));
+    bench.space.onResponses();
+    bench.proposals[0]!.requester.respond(encodeNodeResponse({ kind: "results", results: [] }));
     expect(bench.admits(100_000)).toBe(false);
     bench.space.applied(bench.store);
     expect(bench.admits(100_000)).toBe(true);

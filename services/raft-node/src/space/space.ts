@@ -74,8 +74,8 @@ export class Space {
   }
 
   /** Called when the applier reports responses. {@link applied} follows. */
-  answering(): void {
-    this.#compactor?.answering();
+  onResponses(): void {
+    this.#compactor?.onResponses();
   }
 
   applied(store: StoreState): void {
@@ -118,7 +118,7 @@ export class Space {
         // Raft's own refusal sends the gateway to the leader.
         if (role !== "leader") return raft.tell(message);
         message.requester.span?.end("overloaded");
-        message.requester.answer(refusal("overloaded", { term, leader }));
+        message.requester.respond(refusal("overloaded", { term, leader }));
       },
     };
   }

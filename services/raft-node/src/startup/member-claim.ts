@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
 import { hexId, textOf, utf8 } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
-import { answerTo, type Subscription, type Transport } from "@quorate/transport";
+import { requestOnce, type Subscription, type Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 
 /** How long another process may take to answer, in milliseconds. */
@@ -31,7 +31,7 @@ export async function claimMember(
 ): Promise<Subscription> {
   const { transport, subjects } = dependencies;
   const subject = subjects.claim(memberId);
-  const holder = await answerTo(transport, subject, new Uint8Array(0), RESPONSE_TIMEOUT_MS);
+  const holder = await requestOnce(transport, subject, new Uint8Array(0), RESPONSE_TIMEOUT_MS);
   if (holder !== undefined) throw new MemberClaimedError(memberId, textOf(holder));
   return transport.subscribe(subject, ({ reply }) => {
     if (reply !== undefined) transport.publish(reply, utf8(`process ${process.pid} on ${hostname()}`));

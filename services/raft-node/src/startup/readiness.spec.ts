@@ -27,7 +27,7 @@ function build() {
     isServing: true,
   };
   const { broker, member } = nodeReadiness(
-    { memberId: SELF, lagEntriesMax: 100, answerMs: 1000 },
+    { memberId: SELF, lagEntriesMax: 100, responseTimeoutMs: 1000 },
     {
       status: () => own,
       isServing: () => own.isServing,
@@ -36,7 +36,7 @@ function build() {
     },
   );
   const leader = network.connect("leader");
-  const answering = leader.subscribe(subjects.node(LEADER, "status"), ({ reply }) => {
+  const responding = leader.subscribe(subjects.node(LEADER, "status"), ({ reply }) => {
     const status = { ...STATUS, memberId: LEADER, commitIndex: 5000 } as unknown as NodeStatus;
     leader.publish(reply!, encodeNodeStatus(status));
   });
@@ -50,7 +50,7 @@ function build() {
     time.advance(2000);
     return found;
   };
-  return { own, network, answering, faults };
+  return { own, network, responding, faults };
 }
 
 describe("the readiness of a member", () => {
@@ -78,16 +78,16 @@ describe("the readiness of a member", () => {
   });
 
   it("needs a leader that answers", () => {
-    const { own, answering, faults } = build();
-    answering.unsubscribe();
+    const { own, responding, faults } = build();
+    responding.unsubscribe();
     expect(faults()).toEqual({ caught_up: "the leader does not answer" });
     own.leader = undefined;
     expect(faults()).toEqual({ caught_up: "no leader is known" });
   });
 
   it("compares a leader with its own log, without a request", () => {
-    const { own, answering, faults } = build();
-    answering.unsubscribe();
+    const { own, responding, faults } = build();
+    responding.unsubscribe();
     own.leader = SELF;
     expect(faults()).toEqual({});
     own.appliedIndex = 4899 as LogIndex;

@@ -9,7 +9,7 @@ export interface ReadinessOptions {
   /** Committed entries that a ready member may still have to apply. */
   readonly lagEntriesMax: number;
   /** How long the leader may take to answer, in milliseconds. */
-  readonly answerMs: number;
+  readonly responseTimeoutMs: number;
 }
 
 /** The checks of one member. */
@@ -36,7 +36,7 @@ export function nodeReadiness(
     readonly subjects: Pick<Subjects, "node">;
   },
 ): Readiness {
-  const { memberId, lagEntriesMax, answerMs } = options;
+  const { memberId, lagEntriesMax, responseTimeoutMs } = options;
   const { status, isServing, transport, subjects } = dependencies;
   // The commit index at the first check. The member must reach it once, because the limit for the lag is not enough: a
   // small cluster may have fewer entries, and a new member without data would look ready.
@@ -59,7 +59,7 @@ export function nodeReadiness(
       if (leader === undefined) return verdict("no leader is known");
       if (leader === memberId) return verdict(checkLag(commitIndex));
       const subject = subjects.node(leader, "status");
-      transport.request(subject, new Uint8Array(0), { timeoutMs: answerMs }, (result) => {
+      transport.request(subject, new Uint8Array(0), { timeoutMs: responseTimeoutMs }, (result) => {
         const committed =
           result.kind === "answer" ? tryDecode(decodeNodeStatus, result.payload)?.commitIndex : undefined;
         verdict(committed === undefined ? "the leader does not answer" : checkLag(committed));

@@ -2,11 +2,11 @@ import { ByteArena, textOf, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type {
-  Answer,
+  EntryResponse,
   ApplierMessage,
   ApplierReport,
   ApplyMessage,
-  PendingAnswer,
+  PendingResponse,
 } from "../messages/applier-messages";
 import type { ReaderMessage, ReaderReport } from "../answers/reader-actor";
 import type { LaneCodec, Packed } from "./lane";
@@ -22,8 +22,8 @@ type PackedReport =
 const APPLY = 0;
 const READ = 1;
 const APPLIED = 2;
-const ANSWERS = 3;
-const READ_ANSWER = 4;
+const RESPONSES = 3;
+const READ_RESPONSE = 4;
 const FEED = 5;
 /** Larger responses and events move to the other thread with their buffers, which costs less than copying them. */
 const COPIED_BYTES_MAX = 16 * 1024;
@@ -72,9 +72,9 @@ const REPORT_CODEC: LaneCodec<ApplierReport> = {
       case "applied":
         return writeApplied(report, record);
       case "answers":
-        return writeAnswers(report.answers, record);
+        return writeResponses(report.responses, record);
       case "read-answer":
-        return writeReadAnswer(report, record);
+        return writeReadResponse(report, record);
       case "feed":
         return writeFeed(report, record);
       default:
@@ -85,9 +85,9 @@ const REPORT_CODEC: LaneCodec<ApplierReport> = {
     switch (record.number()) {
       case APPLIED:
         return readApplied(record);
-      case ANSWERS:
-        return readAnswers(record);
-      case READ_ANSWER:
+      case RESPONSES:
+        return readResponses(record);
+      case READ_RESPONSE:
         return { kind: "read-answer", id: record.number(), index: record.number(), bytes: record.bytes() };
       default:
         return readFeed(record);
@@ -108,11 +108,11 @@ export const READER_CODECS = APPLIER_CODECS as {
   readonly reports: LaneCodec<ReaderReport>;
 };
 
-function writeApply({ raftTerm, answered, entries }: ApplyMessage, record: RecordWriter): void {
+function writeApply({ raftTerm, awaited: responded, entries }: ApplyMessage, record: RecordWriter): void {
   record.number(APPLY);
   record.number(raftTerm);
-  record.number(answered.length);
-  for (const { index, answerAs, leavesUnread } of answered) {
+  record.number(responded.length);
+  for (const { index, answerAs, leavesUnread } of responded) {
     record.number(index);
     record.id(answerAs);
     record.number(leavesUnread === true ? 1 : 0);
@@ -122,14 +122,14 @@ function writeApply({ raftTerm, answered, entries }: ApplyMessage, record: Recor
 
 function readApply(record: RecordReader): ApplyMessage {
   const raftTerm = record.number() as Term;
-  const answered: PendingAnswer[] = [];
+  const responded: PendingResponse[] = [];
   for (let left = record.number(); left > 0; left -= 1)
-    answered.push({
+    responded.push({
       index: record.number() as LogIndex,
       answerAs: record.id() as MemberId | undefined,
       leavesUnread: record.number() === 1 || undefined,
     });
-  return { kind: "apply", raftTerm, entries: readEntries(record), answered };
+  return { kind: "apply", raftTerm, entries: readEntries(record), awaited: responded };
 }
 
 /** Writes an "applied" report as a record. Returns false, so that it is cloned instead, if it has leases, alarms, members or quotas that are being counted. */
@@ -185,11 +185,11 @@ function optionalRelief(reliefRevision: Revision): { readonly reliefRevision: Re
   return reliefRevision === 0 ? undefined : { reliefRevision };
 }
 
-function writeAnswers(answers: readonly Answer[], record: RecordWriter): boolean {
-  for (const { bytes } of answers) if (bytes.length > COPIED_BYTES_MAX) return false;
-  record.number(ANSWERS);
-  record.number(answers.length);
-  for (const { index, term, bytes } of answers) {
+function writeResponses(responses: readonly EntryResponse[], record: RecordWriter): boolean {
+  for (const { bytes } of responses) if (bytes.length > COPIED_BYTES_MAX) return false;
+  record.number(RESPONSES);
+  record.number(responses.length);
+  for (const { index, term, bytes } of responses) {
     record.number(index);
     record.number(term);
     record.bytes(bytes);
@@ -197,20 +197,20 @@ function writeAnswers(answers: readonly Answer[], record: RecordWriter): boolean
   return true;
 }
 
-function readAnswers(record: RecordReader): ApplierReport {
-  const answers: Answer[] = [];
+function readResponses(record: RecordReader): ApplierReport {
+  const responses: EntryResponse[] = [];
   for (let left = record.number(); left > 0; left -= 1)
-    answers.push({
+    responses.push({
       index: record.number() as LogIndex,
       term: record.number() as Term,
       bytes: record.bytes(),
     });
-  return { kind: "answers", answers };
+  return { kind: "answers", responses };
 }
 
-function writeReadAnswer({ id, index, bytes }: Report<"read-answer">, record: RecordWriter): boolean {
+function writeReadResponse({ id, index, bytes }: Report<"read-answer">, record: RecordWriter): boolean {
   if (bytes.length > COPIED_BYTES_MAX) return false;
-  record.number(READ_ANSWER);
+  record.number(READ_RESPONSE);
   record.number(id);
   record.number(index);
   record.bytes(bytes);
@@ -259,10 +259,10 @@ function readFeed(record: RecordReader): ApplierReport {
 function packReport(report: ApplierReport): Packed {
   switch (report.kind) {
     case "answers": {
-      const answers = report.answers.map((answer) => ({ ...answer, bytes: ownBuffer(answer.bytes) }));
+      const responses = report.responses.map((response) => ({ ...response, bytes: ownBuffer(response.bytes) }));
       return {
-        value: { kind: "answers", answers },
-        transfer: answers.map(({ bytes }) => bytes.buffer),
+        value: { kind: "answers", responses },
+        transfer: responses.map(({ bytes }) => bytes.buffer),
       };
     }
     case "lease-list": {

@@ -46,11 +46,11 @@ const applied = (fields: object) => ({
 });
 const span = { prevRevision: 6, revision: 7, compactRevision: -1, term: 2, authVersion: 4 };
 const lease = { id: -(2n ** 63n), ttlSeconds: 9e9, sequence: 2 ** 53 - 1, remainingSeconds: 5 };
-const answered = [
+const responded = [
   { index: 4, answerAs: 2n ** 64n - 2n },
   { index: 5, answerAs: undefined, leavesUnread: true },
 ];
-const answers = (size: number) => ({ kind: "answers", answers: [{ index: 5, term: 2, bytes: bytes(size) }] });
+const responds = (size: number) => ({ kind: "answers", responses: [{ index: 5, term: 2, bytes: bytes(size) }] });
 const [toLog, fromLog] = [LOG_WRITER_CODECS.messages, LOG_WRITER_CODECS.reports];
 const [toApplier, fromApplier] = [APPLIER_CODECS.messages, APPLIER_CODECS.reports];
 
@@ -62,7 +62,7 @@ describe("messages between threads", () => {
     ["a large write", toLog, write({ entries: entries(3, 2 ** 16, RAFT_DEFAULTS.applyBytesMax + 1, 0) })],
     ["a sync", fromLog, { kind: "persisted", id: 9 }],
     ["fetched entries", fromLog, { kind: "fetched", from: 4, entries: entries(5, 6) }],
-    ["entries to apply", toApplier, { kind: "apply", raftTerm: 3, entries: entries(5, 70_000), answered }],
+    ["entries to apply", toApplier, { kind: "apply", raftTerm: 3, entries: entries(5, 70_000), awaited: responded }],
     ["a read", toApplier, { kind: "read", id: 1, minIndex: 2, raftTerm: 3, request: bytes(4) }],
     ["a position", fromApplier, applied({})],
     [
@@ -70,7 +70,7 @@ describe("messages between threads", () => {
       fromApplier,
       applied({ isSyncing: true, condition: { ...condition, isAuthEnabled: false, reliefRevision: 7 } }),
     ],
-    ["answers", fromApplier, answers(3)],
+    ["answers", fromApplier, responds(3)],
     ["the answer of a read", fromApplier, { kind: "read-answer", id: 1, index: 2, bytes: bytes(3) }],
     ["events", fromApplier, { kind: "feed", span, batch: bytes(3), withoutPrevious: true }],
     [
@@ -103,9 +103,9 @@ describe("messages between threads", () => {
   });
 
   it("move a large response without copying it", () => {
-    const message = answers(100_000);
-    expect(carry(fromApplier as LaneCodec<never>, message).arrived).toEqual(shown(answers(100_000)));
-    expect(message.answers[0]!.bytes).toHaveLength(0);
+    const message = responds(100_000);
+    expect(carry(fromApplier as LaneCodec<never>, message).arrived).toEqual(shown(responds(100_000)));
+    expect(message.responses[0]!.bytes).toHaveLength(0);
   });
 });
 
@@ -115,7 +115,7 @@ it("keeps no responses alive through the feed batches between them", () => {
   const receiver = new LaneReceiver(receiving, fromApplier, (reports) => {
     for (const report of reports) if (report.kind === "feed") batches.push(report.batch!);
   });
-  const pair = [{ kind: "feed", span, batch: bytes(100), withoutPrevious: false }, answers(4000)];
+  const pair = [{ kind: "feed", span, batch: bytes(100), withoutPrevious: false }, responds(4000)];
   new LaneSender(sending, fromApplier).send(Array.from({ length: 50 }, () => pair).flat() as never[]);
   receiver.close();
   expect(batches).toHaveLength(50);

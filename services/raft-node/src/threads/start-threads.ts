@@ -149,18 +149,18 @@ export function startApplier(
         ...BACKGROUND_WORK_DEFAULTS,
         pace: { quotaBytes: options.quotaBytes, phase: randomInt(1000) / 1000 },
       },
-      firstAnswerId: BigInt(randomInt(2 ** 32)) << 32n,
+      firstResponseId: BigInt(randomInt(2 ** 32)) << 32n,
       scrubIntervalMs: options.scrubIntervalMs,
       voidEntry: options.voidEntry,
-      keptAnswerBytes: budget.keptAnswerBytes,
-      wholeAnswerBytes: budget.wholeAnswerBytes,
+      responsePoolBytes: budget.keptResponseBytes,
+      inMemoryResponseBytes: budget.wholeResponseBytes,
       applyStepBytes: budget.applyStepBytes,
-      applyAnswerBytes: budget.applyAnswerBytes,
+      applyResponseBytes: budget.applyResponseBytes,
       ...SLICE_LIMITS,
       // A slice is copied several times while it is sent, and several slices are in flight at once.
       largeSliceBytesMax: Math.min(
         SLICE_LIMITS.largeSliceBytesMax,
-        Math.max(SLICE_LIMITS.sliceBytesMax, budget.largeAnswerBytes / 24),
+        Math.max(SLICE_LIMITS.sliceBytesMax, budget.largeResponseBytes / 24),
       ),
       // A fraction of the entries that the log keeps. So the log still holds every entry whose changes are not synced.
       syncEntries: Math.min(SYNC_ENTRIES_MAX, Math.ceil(options.logKeepEntries / 5)),

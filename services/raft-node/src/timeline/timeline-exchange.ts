@@ -1,9 +1,9 @@
 import { hexId, textOf, type Clock } from "@quorate/base";
-import type { TimelineAnswer, TimelineCursor, TimelineQuery } from "@quorate/inspection";
+import type { TimelineResponse, TimelineCursor, TimelineQuery } from "@quorate/inspection";
 import { tryDecode } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
-import { decodeNodeAnswer, encodeTimelineRequest, type Subjects } from "@quorate/wire";
+import { decodeNodeResponse, encodeTimelineRequest, type Subjects } from "@quorate/wire";
 import type { TimelineContents, TimelineStore } from "./timeline-store";
 
 export interface TimelineExchangeDependencies {
@@ -16,7 +16,7 @@ interface Peer {
   askedAt: number;
   cursor: TimelineCursor;
   /** Whether the peer has answered the last poll. `undefined`: not known yet. */
-  answers?: boolean;
+  isResponsive?: boolean;
 }
 
 const RESPONSE_TIMEOUT_MS = 1000;
@@ -40,8 +40,8 @@ export class TimelineExchange {
   }
 
   /** Whether the member has answered the last poll. `undefined`: not known yet. */
-  answers(member: MemberId): boolean | undefined {
-    return this.#peers.get(member)?.answers;
+  isResponsive(member: MemberId): boolean | undefined {
+    return this.#peers.get(member)?.isResponsive;
   }
 
   /** Stores new events and spans, and sends them to the other members. */
@@ -55,7 +55,7 @@ export class TimelineExchange {
   tick(pollsOften: boolean): void {
     const now = this.dependencies.clock.now();
     for (const [member, peer] of this.#peers) {
-      if (now - peer.askedAt < (pollsOften || peer.answers !== true ? POLL_MS.often : POLL_MS.usual)) continue;
+      if (now - peer.askedAt < (pollsOften || peer.isResponsive !== true ? POLL_MS.often : POLL_MS.usual)) continue;
       peer.askedAt = now;
       this.#poll(member, peer);
     }
@@ -65,11 +65,11 @@ export class TimelineExchange {
     const { transport, subjects } = this.dependencies;
     const request = this.#request({ after: peer.cursor });
     transport.request(subjects.node(member, "maintenance"), request, { timeoutMs: RESPONSE_TIMEOUT_MS }, (result) => {
-      peer.answers = result.kind === "answer";
+      peer.isResponsive = result.kind === "answer";
       if (result.kind !== "answer") return;
-      const answer = tryDecode(decodeNodeAnswer, result.payload);
-      const [first] = answer?.kind === "results" ? answer.results : [];
-      const update = first?.ok === true ? parsed<TimelineAnswer>(textOf(first.bytes)) : {};
+      const response = tryDecode(decodeNodeResponse, result.payload);
+      const [first] = response?.kind === "results" ? response.results : [];
+      const update = first?.ok === true ? parsed<TimelineResponse>(textOf(first.bytes)) : {};
       this.store.add(update);
       peer.cursor = update.cursor ?? peer.cursor;
     });

@@ -4,12 +4,12 @@ import {
   TIMED_REVISIONS_MAX,
   type EventRecord,
   type RevisionSpan,
-  type TimelineAnswer,
+  type TimelineResponse,
   type TimelineQuery,
 } from "@quorate/inspection";
 import { mergedSpans, timesOf } from "./revision-spans";
 
-export type TimelineContents = Pick<TimelineAnswer, "events" | "spans">;
+export type TimelineContents = Pick<TimelineResponse, "events" | "spans">;
 
 /** The events and the times of revisions that a member knows. It has no clock. */
 export class TimelineStore {
@@ -32,7 +32,7 @@ export class TimelineStore {
     if (Array.isArray(events) && events.length > 0) this.#addEvents(events.filter(isRecord));
   }
 
-  answer({ told, spans, since, revisions, after }: TimelineQuery): TimelineAnswer {
+  respond({ told, spans, since, revisions, after }: TimelineQuery): TimelineResponse {
     this.add({ events: told, spans });
     if (Array.isArray(revisions))
       return { times: timesOf(this.spans, revisions.slice(0, TIMED_REVISIONS_MAX)) };

@@ -1,10 +1,10 @@
 import { utf8, VirtualTime } from "@quorate/base";
-import { downSince, EVENTS_PER_KIND_MAX, eventsOf, type TimelineAnswer } from "@quorate/inspection";
+import { downSince, EVENTS_PER_KIND_MAX, eventsOf, type TimelineResponse } from "@quorate/inspection";
 import type { Revision } from "@quorate/mvcc";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import { UNFOUNDED, type Alarm, type AppliedPosition, type Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
-import { decodeTimelineRequest, encodeNodeAnswer } from "@quorate/wire";
+import { decodeTimelineRequest, encodeNodeResponse } from "@quorate/wire";
 import { Timeline } from "./timeline";
 import { TimelineStore } from "./timeline-store";
 
@@ -44,14 +44,14 @@ class Bench {
   start(id: number): void {
     const store = new TimelineStore(1, () => (this.saves += 1));
     const send = (subject: string, payload: Uint8Array): string | undefined =>
-      this.members.get(Number(subject))?.timeline.answer(decodeTimelineRequest(payload)!);
+      this.members.get(Number(subject))?.timeline.respond(decodeTimelineRequest(payload)!);
     const request: Transport["request"] = (subject, payload, _options, done) => {
       const json = send(subject, payload);
       if (json === undefined) done({ kind: "no-responders" });
       else
         done({
           kind: "answer",
-          payload: encodeNodeAnswer({ kind: "results", results: [{ ok: true, bytes: utf8(json) }] }),
+          payload: encodeNodeResponse({ kind: "results", results: [{ ok: true, bytes: utf8(json) }] }),
         } as never);
       return undefined as never;
     };
@@ -105,9 +105,9 @@ class Bench {
     return events.filter(({ kind }) => kind !== "member-started").map(({ text }) => text);
   }
 
-  times(id: number, ...revisions: number[]): TimelineAnswer["times"] {
+  times(id: number, ...revisions: number[]): TimelineResponse["times"] {
     return (
-      JSON.parse(this.members.get(id)!.timeline.answer(JSON.stringify({ revisions }))) as TimelineAnswer
+      JSON.parse(this.members.get(id)!.timeline.respond(JSON.stringify({ revisions }))) as TimelineResponse
     ).times;
   }
 
@@ -260,7 +260,7 @@ describe("Timeline", () => {
       kind: "quota-refusals",
       text: `${at}`,
     }));
-    bench.members.get(2)!.timeline.answer(JSON.stringify({ told }));
+    bench.members.get(2)!.timeline.respond(JSON.stringify({ told }));
     expect(bench.story(3)).toEqual([
       "m1 is the leader of term 2",
       "the history was compacted up to revision 300 (300 times)",
@@ -277,7 +277,7 @@ describe("Timeline", () => {
     '{"clusterId":"8","told":[{"id":"a","time":1,"kind":"backup","text":"x"}]}',
   ])("learns nothing from the query %j", (json) => {
     const bench = led();
-    expect(bench.members.get(1)!.timeline.answer(json)).toBe("{}");
+    expect(bench.members.get(1)!.timeline.respond(json)).toBe("{}");
     expect(bench.story(1)).toEqual(["m1 is the leader of term 2"]);
   });
 });

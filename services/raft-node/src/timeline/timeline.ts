@@ -61,7 +61,7 @@ export class Timeline {
   /** Whether each other member answers, and since when. It is reset when the leader changes. */
   readonly #presence = new Map<
     MemberId,
-    { readonly answers: boolean; readonly since: number; isTold?: true }
+    { readonly isResponsive: boolean; readonly since: number; isTold?: true }
   >();
 
   constructor(
@@ -128,8 +128,8 @@ export class Timeline {
     this.#countInSummary(`healing-waits/${why}`, "healing", `healing waits: ${why}`);
   }
 
-  /** Answers a `TimelineQuery` with a `TimelineAnswer`, both in JSON. */
-  answer(json: string): string {
+  /** Answers a `TimelineQuery` with a `TimelineResponse`, both in JSON. */
+  respond(json: string): string {
     const query = parsed<TimelineQuery>(json);
     const ownClusterId = hexId(this.options.clusterId);
     if ((query.clusterId ?? ownClusterId) !== ownClusterId) return "{}";
@@ -137,7 +137,7 @@ export class Timeline {
     if (query.clusterId === undefined && query.told !== undefined)
       this.#exchange.share({ events: query.told });
     if (query.revisions !== undefined) this.#recordRevision();
-    return JSON.stringify(this.dependencies.store.answer(query));
+    return JSON.stringify(this.dependencies.store.respond(query));
   }
 
   /** Called after each applied batch. It is on the path of every write, so usually it only compares a few numbers. */
@@ -214,7 +214,7 @@ export class Timeline {
   /** How long each unresponsive member has not answered, by id in hexadecimal. The count restarts with each new leader. */
   get silentMs(): Record<string, number> {
     const now = this.dependencies.wallClock();
-    const unresponsive = [...this.#presence].filter(([, { answers }]) => !answers);
+    const unresponsive = [...this.#presence].filter(([, { isResponsive: responses }]) => !responses);
     return Object.fromEntries(unresponsive.map(([member, { since }]) => [hexId(member), now - since]));
   }
 
@@ -237,7 +237,7 @@ export class Timeline {
     if (this.#leading !== undefined)
       for (const peer of raft.peers) this.#recordPresence(peer.member, isPeerResponsive(peer));
     else if (isLeaderless)
-      for (const { id } of this.#membership.members) this.#recordPresence(id, this.#exchange.answers(id));
+      for (const { id } of this.#membership.members) this.#recordPresence(id, this.#exchange.isResponsive(id));
     if (this.#leading !== undefined || isLeaderless) this.#recordPresence(this.options.memberId, true);
   }
 
@@ -289,7 +289,7 @@ export class Timeline {
   #recordPresence(member: MemberId, isResponsive: boolean | undefined): void {
     if (isResponsive === undefined || (!isResponsive && !this.#hasStarted(member))) return;
     const now = this.dependencies.wallClock();
-    if (this.#presence.get(member)?.answers !== isResponsive) this.#presence.set(member, { answers: isResponsive, since: now });
+    if (this.#presence.get(member)?.isResponsive !== isResponsive) this.#presence.set(member, { isResponsive, since: now });
     const presence = this.#presence.get(member)!;
     const isLeader = this.#leading !== undefined;
     // Only the leader records its view again after another member has contradicted it. Otherwise two members that see different things would correct each other for ever.

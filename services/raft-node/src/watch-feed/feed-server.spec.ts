@@ -10,8 +10,8 @@ import {
   encodeFeedBatch,
   encodeHistoryEvents,
   encodeHistoryRequest,
-  encodeNodeAnswer,
-  type NodeAnswer,
+  encodeNodeResponse,
+  type NodeResponse,
   encodeFeedRequest,
   Subjects,
   type FeedSpan,
@@ -80,7 +80,7 @@ function start() {
 }
 
 describe("FeedServer", () => {
-  it.each<readonly [NodeAnswer, true | undefined]>([
+  it.each<readonly [NodeResponse, true | undefined]>([
     [{ kind: "results", results: [] }, undefined],
     [{ kind: "refused", refusal: { reason: "not-confirmed", term: 1 as Term, leader: undefined } }, true],
   ])(
@@ -94,21 +94,21 @@ describe("FeedServer", () => {
         withPrevious: false,
         linearizable: true,
       });
-      const answers: unknown[] = [];
+      const responses: unknown[] = [];
       network
         .connect("fanout")
         .request(subjects.node(memberId, "history"), request, { timeoutMs: 100 }, (result) => {
           const response = result.kind === "answer" ? decodeHistoryResponse(result.payload) : undefined;
-          answers.push(response?.kind === "events" ? response.isUnconfirmed : "no events");
+          responses.push(response?.kind === "events" ? response.isUnconfirmed : "no events");
         });
       time.advance(1);
       expect([modes, reads]).toMatchObject([[], [{ serializable: false }]]);
-      reads[0]!.requester.answer(encodeNodeAnswer(read));
+      reads[0]!.requester.respond(encodeNodeResponse(read));
       expect(modes).toMatchObject([{ kind: "history", id: 1 }]);
       const response = encodeHistoryEvents({ ...view.position, fromSub: 0, next: from, authVersion: 2 }, []);
       server.report({ kind: "history-answer", id: 1, bytes: response });
       time.advance(1);
-      expect(answers).toEqual([isUnconfirmed]);
+      expect(responses).toEqual([isUnconfirmed]);
     },
   );
 

@@ -15,15 +15,15 @@ import {
   decodePublisherElectionRequest,
   decodeFeedRequest,
   decodeHistoryRequest,
-  decodeNodeAnswer,
+  decodeNodeResponse,
   encodeBareBatch,
-  encodePublisherElectionAnswer,
+  encodePublisherElectionResponse,
   encodeFeedPosition,
   encodeReadRequest,
   unconfirmedHistory,
   type FeedSpan,
   type Note,
-  type PublisherElectionAnswer,
+  type PublisherElectionResponse,
   type Subjects,
 } from "@quorate/wire";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
@@ -215,13 +215,13 @@ export class FeedServer {
 
   #handleElectionRequest({ payload, reply }: InboundMessage): void {
     if (reply === undefined) return;
-    const answer = this.#electionAnswer(payload);
-    if (answer !== undefined)
-      this.dependencies.transport.publish(reply, encodePublisherElectionAnswer(answer));
+    const response = this.#electionResponse(payload);
+    if (response !== undefined)
+      this.dependencies.transport.publish(reply, encodePublisherElectionResponse(response));
   }
 
   /** Returns `undefined` if the request is malformed. The sender will ask again. */
-  #electionAnswer(payload: Uint8Array): PublisherElectionAnswer | undefined {
+  #electionResponse(payload: Uint8Array): PublisherElectionResponse | undefined {
     const { view, clock } = this.dependencies;
     const { role, term } = view().raft;
     if (role !== "leader") return { holder: undefined, published: 0 as Revision };
@@ -254,8 +254,8 @@ export class FeedServer {
     this.#pendingHistories.set(id, pending);
     const { applier, raft } = this.dependencies;
     if (linearizable === undefined) return applier.tell({ kind: "history", id, request });
-    const answer = (bytes: Uint8Array): void => {
-      pending.isUnconfirmed = decodeNodeAnswer(bytes).kind === "refused";
+    const respond = (bytes: Uint8Array): void => {
+      pending.isUnconfirmed = decodeNodeResponse(bytes).kind === "refused";
       applier.tell({ kind: "history", id, request });
     };
     // A request without reads is answered when this member has applied the read index.
@@ -264,7 +264,7 @@ export class FeedServer {
       kind: "read",
       serializable: false,
       request: noReads,
-      requester: { answer, span: undefined },
+      requester: { respond, span: undefined },
     });
   }
 

@@ -9,7 +9,7 @@ import {
   type FeedBatchMessage,
 } from "@quorate/wire";
 import { StateFixture } from "../../../../libs/state-machine/testing/state-fixture";
-import type { AnswerFailedReport, FeedReport } from "../messages/applier-messages";
+import type { ResponseFailedReport, FeedReport } from "../messages/applier-messages";
 import { FEED_BYTES_MAX, FeedSource } from "./feed-source";
 import { KeptHistory } from "./kept-history";
 import type { AppliedState } from "../disk/applied-state";
@@ -20,7 +20,7 @@ function start() {
   const fixture = new StateFixture();
   const state = { stateMachine: fixture.machine, store: fixture.view } as unknown as AppliedState;
   const reports: FeedReport[] = [];
-  const tell = (report: FeedReport | AnswerFailedReport): void => {
+  const tell = (report: FeedReport | ResponseFailedReport): void => {
     if (report.kind === "answer-failed") throw new Error(report.why);
     reports.push(report);
   };
@@ -86,7 +86,7 @@ describe("FeedSource", () => {
     const query = { from, bytesMax: 1, withPrevious: false } as const;
     feed.ask({ kind: "history", id: 1, request: encodeHistoryRequest({ ...query, withUsers: true }) });
     feed.ask({ kind: "history", id: 2, request: encodeHistoryRequest(query) });
-    while (feed.answerNext());
+    while (feed.serveNextHistoryRequest());
     const [told, untold] = reports.map((report) => {
       if (report.kind !== "history-answer") throw new Error("no answer");
       const response = decodeHistoryResponse(report.bytes);
@@ -105,9 +105,9 @@ describe("FeedSource", () => {
       withPrevious: true,
     });
     for (const id of [1, 2]) feed.ask({ kind: "history", id, request });
-    expect([feed.answerNext(), reports.length]).toEqual([true, 1]);
-    expect([feed.answerNext(), reports.length]).toEqual([false, 2]);
-    expect(feed.answerNext()).toBe(false);
+    expect([feed.serveNextHistoryRequest(), reports.length]).toEqual([true, 1]);
+    expect([feed.serveNextHistoryRequest(), reports.length]).toEqual([false, 2]);
+    expect(feed.serveNextHistoryRequest()).toBe(false);
     const [first] = reports;
     if (first?.kind !== "history-answer") throw new Error("no answer");
     expect(decodeHistoryResponse(first.bytes)).toMatchObject({ kind: "events", events: [{ key: "k0" }] });

@@ -4,8 +4,8 @@ import type { RevisionTraces } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import type { AppliedPosition, ApplyResult } from "@quorate/state-machine";
 import { decodeHistoryRequest, encodeFeedBatch, type FeedSpan } from "@quorate/wire";
-import { answerFailed } from "../answers/answer-failure";
-import type { AnswerFailedReport, ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
+import { reportResponseFailure } from "../answers/answer-failure";
+import type { ResponseFailedReport, ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
 import { encodeHistory, FED_EVENTS_MAX, fitsFeed, withoutPreviousOf, withPreviousOf } from "./history";
 import type { KeptHistory } from "./kept-history";
 import type { AppliedState } from "../disk/applied-state";
@@ -31,7 +31,7 @@ export class FeedSource {
     private readonly dependencies: {
       readonly state: AppliedState;
       readonly kept: KeptHistory;
-      readonly reports: ActorRef<FeedReport | AnswerFailedReport>;
+      readonly reports: ActorRef<FeedReport | ResponseFailedReport>;
     },
   ) {}
 
@@ -82,7 +82,7 @@ export class FeedSource {
         feedEvents,
       );
     } catch (error) {
-      answerFailed(this.dependencies.reports, "a feed batch", error);
+      reportResponseFailure(this.dependencies.reports, "a feed batch", error);
       return undefined;
     }
   }
@@ -106,7 +106,7 @@ export class FeedSource {
   }
 
   /** Answers the oldest request. @returns Whether there are more. */
-  answerNext(): boolean {
+  serveNextHistoryRequest(): boolean {
     const next = this.#historyRequests.shift();
     if (next === undefined) return false;
     const { state, reports, kept } = this.dependencies;
@@ -124,7 +124,7 @@ export class FeedSource {
       const bytes = encodeHistory(store, request, { users, authVersion: authVersionOf(stateMachine.auth) });
       reports.tell({ kind: "history-answer", id: next.id, bytes });
     } catch (error) {
-      answerFailed(reports, "a part of history", error); // the fan-out gets no response, and asks again
+      reportResponseFailure(reports, "a part of history", error); // the fan-out gets no response, and asks again
     }
     return this.#historyRequests.size > 0;
   }

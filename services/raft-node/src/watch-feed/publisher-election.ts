@@ -1,6 +1,6 @@
 import type { Revision } from "@quorate/mvcc";
 import type { Term } from "@quorate/raft";
-import type { PublisherElectionAnswer, PublisherElectionRequest } from "@quorate/wire";
+import type { PublisherElectionResponse, PublisherElectionRequest } from "@quorate/wire";
 
 type SourceId = PublisherElectionRequest["source"];
 
@@ -39,7 +39,7 @@ export class PublisherElection {
     { source, published, holds }: PublisherElectionRequest,
     term: Term,
     now: number,
-  ): PublisherElectionAnswer {
+  ): PublisherElectionResponse {
     if (published > this.#published) this.#published = published;
     if (this.#term !== term) {
       this.#term = term;

@@ -12,10 +12,10 @@ import type { RaftMessage } from "../messages/raft-messages";
 import { nameOf } from "../timeline/membership-events";
 import { FormerObjects } from "./former-objects";
 import { ProgressNotes } from "./progress-notes";
-import { WitnessAnswers } from "./witness-answers";
+import { WitnessClient } from "./witness-answers";
 import { WitnessChanges } from "./witness-changes";
 import { witnessFactsOf } from "./witness-facts";
-import { WitnessMessages, type WitnessAnswer, type WitnessQuestion } from "./witness-messages";
+import { WitnessMessages, type WitnessResponse, type WitnessQuestion } from "./witness-messages";
 import { judgeStop, mayDeleteFormerObjects } from "./witness-rules";
 
 export interface NodeWitnessOptions {
@@ -60,7 +60,7 @@ const FAULT_REPORT_MS = 2000;
 
 /** The part of a raft-node that connects Raft's rules for the witness with the stores. It does nothing in a cluster without a witness. */
 export class NodeWitness {
-  readonly answers: WitnessAnswers;
+  readonly client: WitnessClient;
   readonly changes: WitnessChanges;
   readonly #stores: WitnessStores;
   readonly #messages: WitnessMessages;
@@ -84,13 +84,13 @@ export class NodeWitness {
     this.#membership = dependencies.membership;
     this.#messages = new WitnessMessages(options, {
       ...dependencies,
-      answer: (question) => this.#answerQuery(question),
+      respond: (question) => this.#respondToQuery(question),
     });
-    this.answers = new WitnessAnswers(options, { ...dependencies, stores });
+    this.client = new WitnessClient(options, { ...dependencies, stores });
     this.#notes = new ProgressNotes(options.cluster, {
       ...dependencies,
       stores,
-      latencyMs: () => this.answers.latencyMs,
+      latencyMs: () => this.client.latencyMs,
     });
     this.changes = new WitnessChanges(options.address, {
       ...dependencies,
@@ -115,7 +115,7 @@ export class NodeWitness {
       leading,
       changeFailure,
       seen: (object) => {
-        const observation = this.answers.seen(object);
+        const observation = this.client.seen(object);
         const peerFault = this.#peerFault;
         const isPeerFaultCurrent = peerFault?.object === object && this.dependencies.clock.now() < peerFault.until;
         const otherFault = isPeerFaultCurrent && observation?.object?.kind === "open" ? peerFault.why : undefined;
@@ -153,7 +153,7 @@ export class NodeWitness {
 
   /** Returns why this member can't read the witness object, or write its progress note there. */
   #ownFailureAt(object: string): string | undefined {
-    return this.answers.seen(object)?.failure ?? this.#notes.failureAt(object);
+    return this.client.seen(object)?.failure ?? this.#notes.failureAt(object);
   }
 
   /** Whether the voters have a witness object, or are about to get one. */
@@ -200,7 +200,7 @@ export class NodeWitness {
     const { memberId } = this.options;
     const now = this.dependencies.clock.now();
     if (object === undefined || now - this.#faultReportedAt < FAULT_REPORT_MS) return;
-    const isMissing = this.answers.seen(object)?.object?.kind === "missing";
+    const isMissing = this.client.seen(object)?.object?.kind === "missing";
     const fault = this.#ownFailureAt(object) ?? (isMissing ? "its object is missing" : undefined);
     if (fault === undefined) return;
     this.#faultReportedAt = now;
@@ -214,7 +214,7 @@ export class NodeWitness {
     const hasMoved = membership.witness?.address !== this.#membership.witness?.address;
     this.#membership = membership;
     if (hasMoved) this.#warnOfIgnoredFlag();
-    this.answers.configured(membership.configuration);
+    this.client.configured(membership.configuration);
   }
 
   /** Called as soon as this member is told to stop. From then on it claims nothing. */
@@ -242,13 +242,13 @@ export class NodeWitness {
     while (this.#isInUse && this.facts !== undefined && clock.now() < deadline) {
       const { leader } = status();
       if (leader === undefined) return;
-      const answer = await this.#messages.ask(leader, { kind: "witness-stop", member }, electionTimeoutMs);
-      if (answer?.mayStop !== false) return;
+      const response = await this.#messages.ask(leader, { kind: "witness-stop", member }, electionTimeoutMs);
+      if (response?.mayStop !== false) return;
       await pause(POLL_MS, clock);
     }
   }
 
-  async #answerQuery(query: WitnessQuestion): Promise<WitnessAnswer> {
+  async #respondToQuery(query: WitnessQuestion): Promise<WitnessResponse> {
     if (query.kind === "witness-stop") return { mayStop: this.#mayStop(query.member) };
     if (query.kind === "witness-fault") {
       this.#peerFault = { ...query, until: this.dependencies.clock.now() + 3 * FAULT_REPORT_MS };

@@ -28,13 +28,13 @@ export interface Seen {
   readonly request: number;
 }
 
-export interface WitnessAnswersOptions {
+export interface WitnessClientOptions {
   readonly memberId: MemberId;
   readonly cluster: ClusterIdentity;
   readonly tickMs: number;
 }
 
-export interface WitnessAnswersDependencies {
+export interface WitnessClientDependencies {
   readonly stores: WitnessStores;
   readonly transport: Pick<Transport, "status">;
   readonly raft: ActorRef<RaftMessage>;
@@ -51,7 +51,7 @@ type Outcome = Omit<Seen, "request">;
 const LATENCY_READS = 5;
 
 /** Reads and claims witness objects for Raft, unless a progress note forbids it, and remembers the results for status reports. */
-export class WitnessAnswers {
+export class WitnessClient {
   readonly #observations = new Map<string, Seen>();
   readonly #readsMs: number[] = [];
   /** The highest latency in the voters' notes. */
@@ -59,8 +59,8 @@ export class WitnessAnswers {
   #requests = 0;
 
   constructor(
-    private readonly options: WitnessAnswersOptions,
-    private readonly dependencies: WitnessAnswersDependencies,
+    private readonly options: WitnessClientOptions,
+    private readonly dependencies: WitnessClientDependencies,
   ) {}
 
   get latencyMs(): number {

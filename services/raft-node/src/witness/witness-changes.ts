@@ -12,14 +12,14 @@ import {
   type Contender,
   type WitnessStores,
 } from "@quorate/witness";
-import { answerWith, refusal } from "../messages/node-answers";
+import { encodeResults, refusal } from "../messages/node-answers";
 import { ownChange, type RaftMessage } from "../messages/raft-messages";
 import { nameOf } from "../timeline/membership-events";
 import type { WitnessMessages } from "./witness-messages";
 import {
   mayRemoveWitness,
   planWitness,
-  votersThatAnswer,
+  responsiveVoters,
   votersThatAreUp,
   type WitnessPlan,
 } from "./witness-rules";
@@ -85,7 +85,7 @@ export class WitnessChanges {
     if (plan === undefined) this.failure = undefined;
     else if (this.#rejectedStore?.address === address) this.failure = this.#rejectedStore.why;
     // This is no failed attempt, so the change begins as soon as the others are back.
-    else if (plan.needsObject && !this.#isMajority(votersThatAnswer(status())))
+    else if (plan.needsObject && !this.#isMajority(responsiveVoters(status())))
       this.failure ??= "a new object needs a majority of the voters";
     else if (clock.now() >= this.#nextAttemptAt) void this.#begin(plan);
   }
@@ -105,7 +105,7 @@ export class WitnessChanges {
       const status = this.dependencies.status();
       return refusal(status.role === "leader" ? "configuration-pending" : "not-leader", status);
     }
-    return answerWith([{ ok: true, bytes: utf8(outcome === "done" ? "" : outcome.failure) }]);
+    return encodeResults([{ ok: true, bytes: utf8(outcome === "done" ? "" : outcome.failure) }]);
   }
 
   async #performRequest(address: string): Promise<Outcome> {
@@ -205,12 +205,12 @@ export class WitnessChanges {
       name,
       contend: async (object, halves) => {
         const question = { kind: "witness-race", object: objectAddress(address, object), halves } as const;
-        const answer = await messages.ask(voter, question, WITNESS_REQUEST_MS + 1000);
-        if (answer?.contest !== undefined) return answer.contest;
+        const response = await messages.ask(voter, question, WITNESS_REQUEST_MS + 1000);
+        if (response?.contest !== undefined) return response.contest;
         throw new Error(
-          answer === undefined
+          response === undefined
             ? `${name} doesn't answer about the store. It has stopped, or is overloaded`
-            : `${name} can't use the store: ${answer.failure}`,
+            : `${name} can't use the store: ${response.failure}`,
         );
       },
     };
@@ -232,7 +232,7 @@ export class WitnessChanges {
     });
     const object = objectAddress(address, name);
     if (!needsMajority) return object;
-    const up = votersThatAnswer(status());
+    const up = responsiveVoters(status());
     const faults = await Promise.all(
       up.map((voter) => this.#checkVisibility(this.#contender(voter, address), name)),
     );

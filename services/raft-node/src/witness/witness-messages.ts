@@ -26,7 +26,7 @@ const WITNESS_RESPONSE = z.object({
 });
 
 export type WitnessQuestion = z.infer<typeof WITNESS_QUERY>;
-export type WitnessAnswer = z.infer<typeof WITNESS_RESPONSE>;
+export type WitnessResponse = z.infer<typeof WITNESS_RESPONSE>;
 
 /** Carries the queries about the witness between members, as JSON on the bootstrap subject, where only members may publish. */
 export class WitnessMessages {
@@ -38,14 +38,14 @@ export class WitnessMessages {
       readonly transport: Transport;
       readonly subjects: Subjects;
       /** Answers a query of another member. Never rejects. */
-      readonly answer: (question: WitnessQuestion) => Promise<WitnessAnswer>;
+      readonly respond: (question: WitnessQuestion) => Promise<WitnessResponse>;
     },
   ) {}
 
   open(): void {
     const { memberId, cluster } = this.options;
     this.#subscription = serveFounding(this.dependencies, memberId, ["witness", ENVELOPE], (envelope, reply) => {
-      if (isSameCluster(envelope.cluster, cluster)) void this.dependencies.answer(envelope.question).then(reply);
+      if (isSameCluster(envelope.cluster, cluster)) void this.dependencies.respond(envelope.question).then(reply);
     });
   }
 
@@ -62,9 +62,9 @@ export class WitnessMessages {
     member: MemberId,
     question: WitnessQuestion,
     withinMs: number,
-  ): Promise<WitnessAnswer | undefined> {
+  ): Promise<WitnessResponse | undefined> {
     const { memberId, cluster } = this.options;
-    if (member === memberId) return await this.dependencies.answer(question);
+    if (member === memberId) return await this.dependencies.respond(question);
     return await askFounding(this.dependencies, member, { cluster, question }, WITNESS_RESPONSE, withinMs);
   }
 }

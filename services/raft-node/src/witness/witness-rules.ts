@@ -64,7 +64,7 @@ export function votersThatAreUp({ memberId, configuration, peers, witness }: Lea
 }
 
 /** Returns the voters that can be asked to check a new object. They include those that are about to stop, which may be waiting for that very object. */
-export function votersThatAnswer(status: LeaderStatus): MemberId[] {
+export function responsiveVoters(status: LeaderStatus): MemberId[] {
   return votersThatAreUp({ ...status, witness: undefined });
 }
 

@@ -31,7 +31,7 @@ function put(key: string, main: number, sub: number): Event {
 /** Returns the message that a reader makes from the response of a node. */
 function read(
   query: HistoryQuery,
-  answer: (request: HistoryRequest) => Uint8Array,
+  respond: (request: HistoryRequest) => Uint8Array,
   chunkMs = 0,
 ): HistoryMessage["read"] | undefined {
   const time = new VirtualTime();
@@ -40,7 +40,7 @@ function read(
   const link = new SlowLink(chunkMs, time);
   const node = network.connect("node");
   node.subscribe(subjects.node(member, "history"), ({ payload, reply }) => {
-    const chunk = answer(decodeHistoryRequest(payload));
+    const chunk = respond(decodeHistoryRequest(payload));
     link.send(() => node.publish(reply!, chunk));
   });
   const messages: HistoryMessage[] = [];
@@ -83,8 +83,8 @@ describe("HistoryReader", () => {
 
   it("takes no response that begins at another position", () => {
     const whole = EVENTS.map((event) => ({ event, prevKv: undefined }));
-    const answer = read(query, () => encodeHistoryEvents({ ...head, fromSub: 0, next: place(7) }, whole));
-    expect(answer).toBeUndefined();
+    const response = read(query, () => encodeHistoryEvents({ ...head, fromSub: 0, next: place(7) }, whole));
+    expect(response).toBeUndefined();
   });
 });
 

@@ -85,34 +85,34 @@ export class HistoryReader {
     const timeoutMs = Math.min(READ_TIMEOUT_MS.max, Math.max(READ_TIMEOUT_MS.min, 2 * lastMs));
     const options = { timeoutMs, headers: traceHeaders(this.dependencies.trace()) };
     const bytesMax = Math.max(this.chunkBytes, Math.min(2 * this.chunkBytes, query.roomBytes ?? 0));
-    this.#requests.send(member, { ...query, bytesMax }, options, (answer) => {
+    this.#requests.send(member, { ...query, bytesMax }, options, (response) => {
       this.#lastRead = { member, tookMs: clock.now() - sentAt };
-      if (this.#isHomeFirst && !this.#acceptHomeResponse(query, answer)) return this.readNext();
+      if (this.#isHomeFirst && !this.#acceptHomeResponse(query, response)) return this.readNext();
       const homeMayRetain = query.wasSynced === true && homeMember !== undefined && member !== homeMember;
       const earlierCompacted = this.#compacted;
       this.#compacted =
-        homeMayRetain && answer?.kind === "compacted"
-          ? { ...query, compactRevision: answer.compactRevision }
+        homeMayRetain && response?.kind === "compacted"
+          ? { ...query, compactRevision: response.compactRevision }
           : undefined;
       if (this.#compacted !== undefined) return this.readNext();
-      const isRefused = answer === undefined && this.#lastRead.tookMs < timeoutMs;
-      const isEmpty = answer?.kind === "events" && !isAfter(answer.next, query.from);
+      const isRefused = response === undefined && this.#lastRead.tookMs < timeoutMs;
+      const isEmpty = response?.kind === "events" && !isAfter(response.next, query.from);
       if (earlierCompacted !== undefined && this.#givesUpOnHome(isRefused, isEmpty))
         return this.dependencies.fanout.tell({ kind: "history", read: earlierCompacted });
       // A response from another position would repeat events.
-      if (answer === undefined || (answer.kind === "events" && answer.fromSub !== query.from.sub)) {
+      if (response === undefined || (response.kind === "events" && response.fromSub !== query.from.sub)) {
         follower.checkNode(member);
         return this.#requests.pause();
       }
       const read =
-        answer.kind === "compacted"
-          ? { ...query, compactRevision: answer.compactRevision }
+        response.kind === "compacted"
+          ? { ...query, compactRevision: response.compactRevision }
           : {
               ...query,
-              next: answer.next,
-              events: answer.events,
-              skipped: answer.skipped,
-              authVersion: answer.authVersion,
+              next: response.next,
+              events: response.events,
+              skipped: response.skipped,
+              authVersion: response.authVersion,
             };
       this.dependencies.fanout.tell({ kind: "history", read });
       if ("next" in read && !isAfter(read.next, query.from)) this.#requests.pause(); // the node lags
@@ -126,16 +126,16 @@ export class HistoryReader {
   }
 
   /** Records which revisions the home member lacks, and returns whether its response makes progress. */
-  #acceptHomeResponse({ from }: HistoryQuery, answer: HistoryResponse | undefined): boolean {
+  #acceptHomeResponse({ from }: HistoryQuery, response: HistoryResponse | undefined): boolean {
     const now = this.dependencies.clock.now();
-    if (answer?.kind === "compacted") return true;
-    if (answer?.fromSub !== from.sub) {
+    if (response?.kind === "compacted") return true;
+    if (response?.fromSub !== from.sub) {
       this.#homeMissing = { from: 0, until: now + AVOID_HOME_MS.failed };
       return false;
     }
-    if (answer.next.main > answer.revision)
-      this.#homeMissing = { from: answer.revision + 1, until: now + AVOID_HOME_MS.lacking };
-    return isAfter(answer.next, from);
+    if (response.next.main > response.revision)
+      this.#homeMissing = { from: response.revision + 1, until: now + AVOID_HOME_MS.lacking };
+    return isAfter(response.next, from);
   }
 
   /** Whether to stop waiting for the home member. It may not serve, as in repair mode, or may be cut off, and the watchers must not wait for it without end. */

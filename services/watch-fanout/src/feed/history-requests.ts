@@ -40,7 +40,7 @@ export class HistoryRequests {
     member: MemberId,
     request: HistoryRequest,
     options: RequestOptions,
-    done: (answer: HistoryResponse | undefined) => void,
+    done: (response: HistoryResponse | undefined) => void,
   ): void {
     const reading = { member };
     this.#reading = reading;

@@ -60,12 +60,12 @@ export class RevisionReader {
       this.#hasLeaderFailed || !linearizable ? (followed() ?? leader()) : (leader() ?? followed());
     if (member === undefined) return this.#requests.pause();
     const request: HistoryRequest = linearizable ? { ...REVISION_ONLY_REQUEST, linearizable } : REVISION_ONLY_REQUEST;
-    this.#requests.send(member, request, { timeoutMs: QUERY_TIMEOUT_MS }, (answer) => {
-      const isCurrent = answer?.kind === "events" && answer.isUnconfirmed !== true;
+    this.#requests.send(member, request, { timeoutMs: QUERY_TIMEOUT_MS }, (response) => {
+      const isCurrent = response?.kind === "events" && response.isUnconfirmed !== true;
       this.#hasLeaderFailed = !isCurrent && !this.#hasLeaderFailed;
       if (!isCurrent) this.#requests.pause();
-      if (answer?.kind !== "events" || answer.users === undefined) return;
-      const { revision, users } = answer;
+      if (response?.kind !== "events" || response.users === undefined) return;
+      const { revision, users } = response;
       fanout.tell({ kind: "revision", revision, users, isCurrent: linearizable && isCurrent, requested: requestNumber });
     });
   }

@@ -3,7 +3,7 @@ import type { Revision } from "@quorate/mvcc";
 import { parseClusterName } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import type { SourceId } from "@quorate/watch";
-import { encodePublisherElectionAnswer, Subjects } from "@quorate/wire";
+import { encodePublisherElectionResponse, Subjects } from "@quorate/wire";
 import type { PublisherElectionMessage } from "./event-publisher";
 import type { MemberId } from "../feed/node-directory";
 import { PublisherCandidate } from "./publisher-candidate";
@@ -12,11 +12,11 @@ const HOLD_MS = 3000;
 const source = 7n as SourceId;
 const leader = 1n as MemberId;
 
-/** A candidate, and a leader that answers it after `answerAfterMs`, or never. */
+/** A candidate, and a leader that answers it after `respondAfterMs`, or never. */
 class Bench {
   readonly time = new VirtualTime();
   readonly told: { readonly at: number; readonly held: boolean }[] = [];
-  answerAfterMs: number | undefined = 0;
+  respondAfterMs: number | undefined = 0;
   holder = source;
 
   constructor() {
@@ -24,12 +24,12 @@ class Bench {
     const subjects = new Subjects(parseClusterName("test"));
     const node = network.connect("node");
     node.subscribe(subjects.node(leader, "seat"), ({ reply }) => {
-      if (this.answerAfterMs === undefined) return;
-      const answer = encodePublisherElectionAnswer({ holder: this.holder, published: 4 as Revision });
-      this.time.setTimer(this.answerAfterMs, () => node.publish(reply!, answer));
+      if (this.respondAfterMs === undefined) return;
+      const response = encodePublisherElectionResponse({ holder: this.holder, published: 4 as Revision });
+      this.time.setTimer(this.respondAfterMs, () => node.publish(reply!, response));
     });
     new PublisherCandidate(
-      { source, renewMs: 1000, answerMs: 1000, holdMs: HOLD_MS },
+      { source, renewMs: 1000, responseTimeoutMs: 1000, holdMs: HOLD_MS },
       {
         transport: network.connect("fanout"),
         subjects,
@@ -53,7 +53,7 @@ class Bench {
 describe("PublisherCandidate", () => {
   it("stays the publisher while the leader answers, however late", () => {
     const bench = new Bench();
-    bench.answerAfterMs = 900;
+    bench.respondAfterMs = 900;
     bench.time.advance(20_000);
     expect(bench.told.length).toBeGreaterThan(15);
     expect(bench.lostAt).toBeUndefined();
@@ -61,9 +61,9 @@ describe("PublisherCandidate", () => {
 
   it("stops publishing a fixed time after its last request, not after the response", () => {
     const bench = new Bench();
-    bench.answerAfterMs = 900; // asked at 0, answered at 900
+    bench.respondAfterMs = 900; // asked at 0, answered at 900
     bench.time.advance(950);
-    bench.answerAfterMs = undefined;
+    bench.respondAfterMs = undefined;
     bench.time.advance(10_000);
     // Each second it sees that its last request was not answered. If the time counted from the last response, it would go on
     // until 4000.

@@ -4,9 +4,9 @@ import { tryDecode } from "@quorate/protocol";
 import type { RequestResult, Transport } from "@quorate/transport";
 import type { SourceId } from "@quorate/watch";
 import {
-  decodePublisherElectionAnswer,
+  decodePublisherElectionResponse,
   encodePublisherElectionRequest,
-  type PublisherElectionAnswer,
+  type PublisherElectionResponse,
   type Subjects,
 } from "@quorate/wire";
 import type { PublisherElectionMessage } from "./event-publisher";
@@ -16,7 +16,7 @@ export interface PublisherCandidateOptions {
   readonly source: SourceId;
   /** How often the candidacy is renewed at the leader, in milliseconds. */
   readonly renewMs: number;
-  readonly answerMs: number;
+  readonly responseTimeoutMs: number;
   /**
    * How long this fan-out goes on publishing without a response. The leader must wait at least as long before it elects another
    * one, so that there is only one publisher.
@@ -57,7 +57,7 @@ export class PublisherCandidate {
   }
 
   #renew(): void {
-    const { source, renewMs, answerMs: timeoutMs } = this.options;
+    const { source, renewMs, responseTimeoutMs: timeoutMs } = this.options;
     const { transport, subjects, clock, leader: knownLeader, published } = this.dependencies;
     this.#timer = clock.setTimer(renewMs, () => this.#renew());
     const leader = knownLeader();
@@ -67,12 +67,12 @@ export class PublisherCandidate {
     const request = encodePublisherElectionRequest({ source, published: published(), holds });
     transport.request(subjects.node(leader, "seat"), request, { timeoutMs }, (result) => {
       if (this.#closed) return;
-      const answer = decodeElectionResult(result);
-      if (answer?.holder === undefined) return this.#onNoResponse();
-      const isElected = answer.holder === source;
+      const response = decodeElectionResult(result);
+      if (response?.holder === undefined) return this.#onNoResponse();
+      const isElected = response.holder === source;
       // The lease counts from the request. The leader counts from its arrival, which is later.
       this.#leaseExpiresAt = isElected ? sentAt + this.options.holdMs : -Infinity;
-      this.dependencies.fanout.tell({ kind: "publisher-election", held: isElected, published: answer.published });
+      this.dependencies.fanout.tell({ kind: "publisher-election", held: isElected, published: response.published });
     });
   }
 
@@ -84,6 +84,6 @@ export class PublisherCandidate {
   }
 }
 
-function decodeElectionResult(result: RequestResult): PublisherElectionAnswer | undefined {
-  return result.kind === "answer" ? tryDecode(decodePublisherElectionAnswer, result.payload) : undefined;
+function decodeElectionResult(result: RequestResult): PublisherElectionResponse | undefined {
+  return result.kind === "answer" ? tryDecode(decodePublisherElectionResponse, result.payload) : undefined;
 }

@@ -116,8 +116,8 @@ function start(clientMemory = new ClientMemory()) {
         const message = subject.startsWith("to") ? decodeWatchDelivery(payload) : undefined;
         if (message?.kind === "delivery" && message.delivery.items.some(({ kind }) => kind === "events"))
           delivered.push(`${subject} ${message.origin.authVersion}`);
-        const answer = subject === "answer" ? decodeWatchDelivery(payload) : undefined;
-        if (answer?.kind === "delivery") saidCutOff.push(answer.origin.isCutOff === true);
+        const response = subject === "answer" ? decodeWatchDelivery(payload) : undefined;
+        if (response?.kind === "delivery") saidCutOff.push(response.origin.isCutOff === true);
         published.push(isUnknown ? "unknown" : subject);
       },
       flush: () => undefined,
@@ -301,13 +301,13 @@ describe("FanoutActor", () => {
         "refused opened1: 7 etcdserver: permission denied",
       ],
       ["a range without keys", watch("b", "a"), "refused opened1: 7 etcdserver: permission denied"],
-    ])("lets an application watch only what its user may read: %s", (_what, command, answer) => {
+    ])("lets an application watch only what its user may read: %s", (_what, command, response) => {
       const { follow, lead, login, open, told } = start();
       follow({ isAuthEnabled: true });
       open(1, command, login(on, "ann"));
       expect(told()).toEqual([]); // the leader knows the newest users
       lead(on);
-      expect(told()[0]).toBe(answer);
+      expect(told()[0]).toBe(response);
     });
 
     it("needs a token that holds, but none from a gateway", () => {
@@ -546,7 +546,7 @@ describe("FanoutActor", () => {
     for (const id of [0, inJson, 7]) ask(id, ANYBODY);
     expect(told()).toEqual(["unknown", "unknown", "unknown"]);
     for (const id of [0, inJson, inJson + 1, 7]) open(id, create, ANYBODY);
-    expect(told().every((answer) => answer.startsWith("refused"))).toBe(true);
+    expect(told().every((response) => response.startsWith("refused"))).toBe(true);
   });
 
   it("publishes no event subjects while authentication is on", () => {

@@ -261,7 +261,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     for (const delivery of deliveries) this.#guard(delivery.stream, () => this.#deliver(delivery));
     this.#spans.turnEnded(deliveries.length, (id) => this.#hub?.isBehind(id) ?? false);
     if (this.#hub?.isReplaying === true) this.#scheduleTurn();
-    this.#streams.answerPositions();
+    this.#streams.respondWithPositions();
     this.dependencies.turnDone();
   }
 
@@ -304,7 +304,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
       if (this.areEventsForbidden) this.#eventPublisher.silence(this.#hub, revision);
     }
     // As in etcd, a cluster without users serves watches without a quorum.
-    if (isCurrent || !this.#permissions.hasUsers) this.#streams.leaderAnswered(requestNumber, revision);
+    if (isCurrent || !this.#permissions.hasUsers) this.#streams.onLeaderRevision(requestNumber, revision);
   }
 
   #onElection(message: PublisherElectionMessage): void {

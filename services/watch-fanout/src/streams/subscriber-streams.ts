@@ -209,8 +209,8 @@ export class SubscriberStreams {
     this.#traces.add(traces);
   }
 
-  leaderAnswered(requestNumber: number, revision: Revision): void {
-    this.#waiting.answered(requestNumber, revision);
+  onLeaderRevision(requestNumber: number, revision: Revision): void {
+    this.#waiting.executeUpTo(requestNumber, revision);
   }
 
   /** Ends the watches of applications that may no longer read their keys, and tells gateways to check theirs. */
@@ -317,7 +317,7 @@ export class SubscriberStreams {
   }
 
   /** Responds to the position requests. Called after the deliveries of a turn. */
-  answerPositions(): void {
+  respondWithPositions(): void {
     const requests = this.#positionRequests;
     this.#positionRequests = [];
     for (const request of requests) this.#sendPosition(request);

@@ -43,7 +43,7 @@ export class WaitingRequests {
   }
 
   /** Executes all requests up to this number. */
-  answered(requestNumber: number, revision: Revision): void {
+  executeUpTo(requestNumber: number, revision: Revision): void {
     const due = this.#waiting.filter((waiting) => waiting.requested <= requestNumber);
     this.#waiting = this.#waiting.filter((waiting) => waiting.requested > requestNumber);
     for (const { bytes } of due) this.#bytes -= bytes;

@@ -23,7 +23,7 @@ const TOKEN = "any-secret-will-do";
 const READY_WITHIN_MS = 120_000;
 const COMMAND_MAX_MS = 60_000;
 
-export interface Answer {
+export interface ApiServerResponse {
   readonly status: number;
   readonly body: string;
 }
@@ -101,7 +101,7 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   /** @param object Sent as JSON. With PATCH, it is merged into the stored object. */
-  async send(server: number, method: string, path: string, object?: object): Promise<Answer> {
+  async send(server: number, method: string, path: string, object?: object): Promise<ApiServerResponse> {
     const response = await this.#request(server, method, path, "*/*", object);
     return { status: response.statusCode!, body: await text(response) };
   }

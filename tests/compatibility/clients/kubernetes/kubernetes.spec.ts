@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { eventually } from "../../../harness/eventually";
 import { KubeadmMembers } from "../../../harness/kubeadm-members";
 import { gainsOfOutsider, listenersOf } from "../../../harness/listeners";
-import { ControlPlane, missingPrograms, type Answer } from "./control-plane";
+import { ControlPlane, missingPrograms, type ApiServerResponse } from "./control-plane";
 import { NodeLeases } from "./node-leases";
 
 jest.setTimeout(300_000);
@@ -217,17 +217,17 @@ interface List {
 
     it("refuses pods at the quota, while nodes and controllers renew their leases", async () => {
       const electionBefore = await election();
-      const answers: Answer[] = [];
-      const isRefusal = ({ status }: Answer): boolean => status !== 201;
+      const responses: ApiServerResponse[] = [];
+      const isRefusal = ({ status }: ApiServerResponse): boolean => status !== 201;
       let isOver = false;
       const flood = Array.from({ length: CALLERS }, async () => {
         while (!isOver) {
           const { status, body } = await plane.send(0, "POST", PODS, largePod);
-          answers.push({ status, body: status === 201 ? "" : body });
+          responses.push({ status, body: status === 201 ? "" : body });
         }
       });
       try {
-        await eventually("a refusal", { withinMs: 60_000 }, () => answers.some(isRefusal));
+        await eventually("a refusal", { withinMs: 60_000 }, () => responses.some(isRefusal));
         const [renewedBefore, renewTimes] = [nodes.fewestRenewals, new Set<string>()];
         await eventually("renewals during the flood", { withinMs: 60_000, everyMs: 200 }, async () => {
           renewTimes.add((await election()).renewTime);
@@ -239,10 +239,10 @@ interface List {
         isOver = true;
         await Promise.all(flood);
       }
-      const refusals = answers.filter(isRefusal);
+      const refusals = responses.filter(isRefusal);
       expect(refusals.filter(({ body }) => !body.includes(QUOTA.prefix))).toEqual([]);
       // A pod is a little larger than its report.
-      const reportBytes = (answers.length - refusals.length) * REPORT.length;
+      const reportBytes = (responses.length - refusals.length) * REPORT.length;
       expect(reportBytes).toBeLessThan(QUOTA.bytes);
       expect(reportBytes).toBeGreaterThan(0.9 * QUOTA.bytes);
       expect(nodes.failures).toEqual([]);

@@ -1,6 +1,6 @@
 import { Client, credentials, Metadata, type StatusObject } from "@grpc/grpc-js";
 import { authpb, etcdserverpb, grpc, rpcSchemaOf, v3electionpb, v3lockpb } from "@quorate/protocol";
-import { answerOf, type Outcome } from "../outcome";
+import { responseOf, type Outcome } from "../outcome";
 
 interface MessageType {
   encode(message: object): { finish(): Uint8Array };
@@ -45,8 +45,8 @@ export class AnyCaller {
       { deadline: Date.now() + DEADLINE_MS },
     );
     return new Promise((resolve) => {
-      stream.on("data", (answer: object) => {
-        resolve(answerOf(answer));
+      stream.on("data", (response: object) => {
+        resolve(responseOf(response));
         if (schema.requestStream || schema.responseStream) stream.cancel();
       });
       stream.on("error", () => undefined);

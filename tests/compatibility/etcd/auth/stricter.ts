@@ -44,7 +44,7 @@ export const STRICTER: readonly StricterRule[] = [
 ];
 
 /** Differences that say nothing about who may do what. */
-const OTHER_ANSWERS: readonly ((difference: AccessDifference) => boolean)[] = [
+const OTHER_RESPONSES: readonly ((difference: AccessDifference) => boolean)[] = [
   // etcd's maintenance service passes its internal errors on.
   ({ sent, etcd, quorate }) =>
     sent.operation.includes("Maintenance/") &&
@@ -61,7 +61,7 @@ const OTHER_ANSWERS: readonly ((difference: AccessDifference) => boolean)[] = [
 export function isIntended(difference: AccessDifference): boolean {
   const { sent, isRefused } = difference;
   return (
-    OTHER_ANSWERS.some((matches) => matches(difference)) ||
+    OTHER_RESPONSES.some((matches) => matches(difference)) ||
     (isRefused.quorate && !isRefused.etcd && STRICTER.some(({ covers }) => covers(sent)))
   );
 }

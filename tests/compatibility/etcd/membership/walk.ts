@@ -3,7 +3,7 @@ import {
   ACCEPTED,
   isRunning,
   WAIT,
-  type Answer,
+  type ResponseText,
   type WalkedCluster,
   type WalkedMember,
 } from "./walked-cluster";
@@ -37,7 +37,7 @@ export interface WalkOptions {
 /** Takes one cluster through all cells, because a start of a member costs much more than a change. */
 export class Walk {
   /** The responses in each cell. The name of a cell comes from the state of the cluster, not from the plan of the walk. */
-  readonly #answers = new Map<string, Answer[]>();
+  readonly #responses = new Map<string, ResponseText[]>();
   #step = "the start";
 
   constructor(
@@ -46,7 +46,7 @@ export class Walk {
   ) {}
 
   /** @throws {Error} The cluster has stopped serving, or has lost a key or a member. */
-  async run(): Promise<ReadonlyMap<string, readonly Answer[]>> {
+  async run(): Promise<ReadonlyMap<string, readonly ResponseText[]>> {
     const { cluster } = this;
     try {
       await cluster.found();
@@ -58,7 +58,7 @@ export class Walk {
         if (cluster.learner === undefined) await this.#prepare(() => cluster.add("learner"));
         await this.#withAllRunning();
       }
-      return this.#answers;
+      return this.#responses;
     } catch (error) {
       throw new Error(`${cluster.options.program} failed at or after ${this.#step}\n${cluster.logs()}`, {
         cause: error,
@@ -77,8 +77,8 @@ export class Walk {
     if (cluster.hasMajority) await cluster.check();
     if (size === 1) for (let count = 0; count < LAG_WRITES; count += 1) await cluster.write();
 
-    const undo = async (answer: Answer): Promise<void> => {
-      if (answer === ACCEPTED) await this.#prepare(() => cluster.remove(cluster.members.at(-1)!));
+    const undo = async (response: ResponseText): Promise<void> => {
+      if (response === ACCEPTED) await this.#prepare(() => cluster.remove(cluster.members.at(-1)!));
     };
     await undo(await this.#cell("promote", () => cluster.promote(learner)));
     await undo(await this.#cell("add learner", () => cluster.add("learner")));
@@ -87,8 +87,8 @@ export class Walk {
     const moved = down.isLearner ? cluster.voters[0]! : down;
     await this.#cell("update", () => cluster.update(moved));
     if (isRunning(moved)) await this.#restart([moved]);
-    const answer = await this.#cell("remove", () => cluster.remove(cluster.runningVoters[0]!));
-    if (answer !== ACCEPTED) await this.#cell("remove", () => cluster.remove(down));
+    const response = await this.#cell("remove", () => cluster.remove(cluster.runningVoters[0]!));
+    if (response !== ACCEPTED) await this.#cell("remove", () => cluster.remove(down));
     if (!cluster.members.includes(down)) return;
 
     this.#step = `the return of a member to ${size} voters`;
@@ -110,56 +110,56 @@ export class Walk {
     // Two voters move at once, so that neither finds the other at a URL that it has started with.
     const moved = cluster.voters.slice(-2);
     await this.#cell("update", async () => {
-      const answers = new Set<Answer>();
-      for (const voter of moved) answers.add(await cluster.update(voter));
-      return [...answers].join();
+      const responses = new Set<ResponseText>();
+      for (const voter of moved) responses.add(await cluster.update(voter));
+      return [...responses].join();
     });
     if (!this.options.restartsAll) await this.#restart(moved);
 
     await this.#cell("add voter", async () => {
-      const answer = await cluster.add("voter", removed.peerUrl);
-      if (answer === ACCEPTED && cluster.options.program === "quorate" && cluster.voters.length <= 3)
+      const response = await cluster.add("voter", removed.peerUrl);
+      if (response === ACCEPTED && cluster.options.program === "quorate" && cluster.voters.length <= 3)
         await cluster.interruptFirstStart(cluster.members.at(-1)!);
-      return answer;
+      return response;
     });
   }
 
   /** Makes a change whose response is compared. */
-  async #cell(change: Change, make: () => Promise<Answer>): Promise<Answer> {
+  async #cell(change: Change, make: () => Promise<ResponseText>): Promise<ResponseText> {
     const { cluster } = this;
     const down = cluster.members.filter((member) => !isRunning(member)).length;
     const name = cellName(change, cluster.voters.length, down);
     this.#step = name;
     if (down === 0 && change.startsWith("add")) await cluster.untilEtcdIsHealthy();
-    const answer = await this.#made(make);
+    const response = await this.#made(make);
     // Without a majority, the text depends on which wait ends first.
-    const shown = cluster.hasMajority || answer === ACCEPTED ? answer : "refused";
-    this.#answers.set(name, [...(this.#answers.get(name) ?? []), shown]);
+    const shown = cluster.hasMajority || response === ACCEPTED ? response : "refused";
+    this.#responses.set(name, [...(this.#responses.get(name) ?? []), shown]);
     if (down === 0 && this.options.restartsAll) await this.#restart(cluster.members);
-    return answer;
+    return response;
   }
 
   /** Makes a change that leads to the next cell. Only etcd may need time until it accepts. */
-  async #prepare(make: () => Promise<Answer>): Promise<void> {
-    const isEarly = (answer: Answer): boolean =>
-      this.cluster.options.program === "etcd" && answer.includes("unhealthy cluster");
-    const answer = await this.#made(() =>
+  async #prepare(make: () => Promise<ResponseText>): Promise<void> {
+    const isEarly = (response: ResponseText): boolean =>
+      this.cluster.options.program === "etcd" && response.includes("unhealthy cluster");
+    const response = await this.#made(() =>
       eventually("a change to be accepted", { ...WAIT, everyMs: 1000 }, async () => {
-        const answer = await make();
-        return isEarly(answer) ? undefined : answer;
+        const response = await make();
+        return isEarly(response) ? undefined : response;
       }),
     );
-    expect(answer).toBe(ACCEPTED);
+    expect(response).toBe(ACCEPTED);
   }
 
   /** Makes a change, starts the member that it has added, and checks the cluster. */
-  async #made(make: () => Promise<Answer>): Promise<Answer> {
+  async #made(make: () => Promise<ResponseText>): Promise<ResponseText> {
     const { cluster } = this;
     const before = [...cluster.members];
-    const answer = await make();
+    const response = await make();
     for (const member of cluster.members) if (!before.includes(member)) cluster.start(member);
     if (cluster.hasMajority) await cluster.check();
-    return answer;
+    return response;
   }
 
   async #restart(members: readonly WalkedMember[]): Promise<void> {

@@ -31,7 +31,7 @@ export interface WalkedMember {
 }
 
 /** `ACCEPTED`, or the error that etcdctl has printed. */
-export type Answer = string;
+export type ResponseText = string;
 export const ACCEPTED = "accepted";
 
 export const WAIT = { withinMs: 60_000, everyMs: 300 };
@@ -118,49 +118,49 @@ export class WalkedCluster implements AsyncDisposable {
   }
 
   /** The new member is the last of `members`, and doesn't run yet. */
-  async add(kind: "voter" | "learner", peerUrl?: string): Promise<Answer> {
+  async add(kind: "voter" | "learner", peerUrl?: string): Promise<ResponseText> {
     const member = await this.#plan(peerUrl ?? (await this.#freeUrl()));
     const isLearner = kind === "learner";
     const words = ["add", member.name, `--peer-urls=${member.peerUrl}`, `--learner=${isLearner}`];
-    const { answer, stdout } = await this.#change(words);
-    if (answer !== ACCEPTED) return answer;
+    const { response, stdout } = await this.#change(words);
+    if (response !== ACCEPTED) return response;
     const initialCluster = /ETCD_INITIAL_CLUSTER="(.*)"/.exec(stdout)![1];
     const initialFlags = [`--initial-cluster=${initialCluster}`, "--initial-cluster-state=existing"];
     this.members.push({ ...member, id: /Member +(\w+) added/.exec(stdout)![1]!, isLearner, initialFlags });
-    return answer;
+    return response;
   }
 
   /** A removed member must end by itself. */
-  async remove(member: WalkedMember, at?: WalkedMember): Promise<Answer> {
+  async remove(member: WalkedMember, at?: WalkedMember): Promise<ResponseText> {
     const asked = at ?? this.runningVoters.find((voter) => voter !== member) ?? member;
-    const { answer } = await this.#change(["remove", member.id], asked);
+    const { response } = await this.#change(["remove", member.id], asked);
     // etcd may end before it has answered. The next check of the list tells whether the member is gone.
     const isCutOff =
-      this.options.program === "etcd" && asked === member && /stopped|Unavailable/.test(answer);
-    if (answer !== ACCEPTED && !isCutOff) return answer;
+      this.options.program === "etcd" && asked === member && /stopped|Unavailable/.test(response);
+    if (response !== ACCEPTED && !isCutOff) return response;
     this.members = this.members.filter((other) => other !== member);
     await eventually(`${member.name} to end after its removal`, WAIT, () => !isRunning(member));
     return ACCEPTED;
   }
 
-  async promote(member: WalkedMember): Promise<Answer> {
+  async promote(member: WalkedMember): Promise<ResponseText> {
     // A follower of etcd passes the request on without its user.
     const { program, hasUsers } = this.options;
     const at = program === "etcd" && hasUsers && this.hasMajority ? await this.leader() : undefined;
-    const answer = await eventually(`${member.name} to catch up`, WAIT, async () => {
-      const { answer } = await this.#change(["promote", member.id], at);
-      return isRunning(member) && this.hasMajority && answer.includes("in sync") ? undefined : answer;
+    const response = await eventually(`${member.name} to catch up`, WAIT, async () => {
+      const { response } = await this.#change(["promote", member.id], at);
+      return isRunning(member) && this.hasMajority && response.includes("in sync") ? undefined : response;
     });
-    if (answer === ACCEPTED) member.isLearner = false;
-    return answer;
+    if (response === ACCEPTED) member.isLearner = false;
+    return response;
   }
 
   /** Gives a member a new peer URL, at which it listens from its next start. */
-  async update(member: WalkedMember): Promise<Answer> {
+  async update(member: WalkedMember): Promise<ResponseText> {
     const peerUrl = await this.#freeUrl();
-    const { answer } = await this.#change(["update", member.id, `--peer-urls=${peerUrl}`]);
-    if (answer === ACCEPTED) member.peerUrl = peerUrl;
-    return answer;
+    const { response } = await this.#change(["update", member.id, `--peer-urls=${peerUrl}`]);
+    if (response === ACCEPTED) member.peerUrl = peerUrl;
+    return response;
   }
 
   leader(): Promise<WalkedMember> {
@@ -176,11 +176,11 @@ export class WalkedCluster implements AsyncDisposable {
     if (this.options.program !== "etcd") return;
     for (const voter of this.voters)
       await eventually(`${voter.name} to be healthy`, { ...WAIT, everyMs: 1000 }, async () => {
-        const { answer } = await this.#change(
+        const { response } = await this.#change(
           ["add", "x", "--learner", `--peer-urls=${voter.peerUrl}`],
           voter,
         );
-        return answer.includes("Peer URLs already exists");
+        return response.includes("Peer URLs already exists");
       });
   }
 
@@ -240,7 +240,7 @@ export class WalkedCluster implements AsyncDisposable {
       ["member", ...words],
       this.hasMajority ? 20 : 1,
     );
-    return { stdout, answer: exitCode === 0 ? ACCEPTED : (/^Error: ?(.*)/m.exec(stderr)?.[1] ?? stderr) };
+    return { stdout, response: exitCode === 0 ? ACCEPTED : (/^Error: ?(.*)/m.exec(stderr)?.[1] ?? stderr) };
   }
 
   /** @throws {Error} The command has failed. */

@@ -21,16 +21,16 @@ export class Compactor {
   }
 
   async round(): Promise<void> {
-    const answer = await this.#client.txn({
+    const response = await this.#client.txn({
       compare: [
         { key: COMPACT_REVISION_KEY, target: 0, result: 0, version: this.#version },
       ] as etcdserverpb.Compare.$Properties[],
       success: [{ requestPut: { key: COMPACT_REVISION_KEY, value: Buffer.from(`${this.#revision}`) } }],
       failure: [{ requestRange: { key: COMPACT_REVISION_KEY } }],
     });
-    const currentRevision = Number(answer.header?.revision);
-    if (!answer.succeeded) {
-      const [kv] = answer.responses[0]?.responseRange?.kvs ?? [];
+    const currentRevision = Number(response.header?.revision);
+    if (!response.succeeded) {
+      const [kv] = response.responses[0]?.responseRange?.kvs ?? [];
       this.#version = Number(kv?.version);
       this.#revision = currentRevision;
       return;

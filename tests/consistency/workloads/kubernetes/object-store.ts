@@ -47,11 +47,11 @@ export class ObjectStore {
 
   /** Creates an object. @returns The revision; `undefined` if the object exists. */
   async create(key: string, value: string, lease: Lease = 0): Promise<number | undefined> {
-    const answer = await this.#client.txn({
+    const response = await this.#client.txn({
       compare: [unchanged(key, 0)],
       success: [{ requestPut: { key: Buffer.from(key), value: Buffer.from(value), lease } }],
     });
-    return answer.succeeded ? revisionOf(answer.responses[0]?.responsePut) : undefined;
+    return response.succeeded ? revisionOf(response.responses[0]?.responsePut) : undefined;
   }
 
   async update(key: string, value: string, version: number): Promise<Guarded> {
@@ -70,18 +70,18 @@ export class ObjectStore {
     limit: number,
     continued?: { readonly after: string; readonly revision: number },
   ): Promise<ListPage> {
-    const answer = await this.#client.range({
+    const response = await this.#client.range({
       key: Buffer.from(continued === undefined ? prefix : `${continued.after}\0`),
       rangeEnd: Buffer.from(prefixEnd(prefix)),
       limit,
       revision: continued?.revision ?? 0,
     });
-    const objects = answer.kvs.map(objectOf);
-    const remaining = Number(answer.count) - objects.length;
+    const objects = response.kvs.map(objectOf);
+    const remaining = Number(response.count) - objects.length;
     // Older API servers use one of the two fields, newer ones the other.
-    if (answer.more !== remaining > 0) throw new Error("More to come and the count contradict each other");
+    if (response.more !== remaining > 0) throw new Error("More to come and the count contradict each other");
     if (remaining > 0 && objects.length === 0) throw new Error("There is more, and nothing was sent");
-    return { objects, revision: continued?.revision ?? revisionOf(answer), remaining };
+    return { objects, revision: continued?.revision ?? revisionOf(response), remaining };
   }
 
   /** Reads everything under a prefix, at the revision of the first page. */
@@ -111,12 +111,12 @@ export class ObjectStore {
 
   /** The current revision. It includes every write that was acknowledged before the call. */
   async revision(prefix: string): Promise<number> {
-    const answer = await this.#client.range({
+    const response = await this.#client.range({
       key: Buffer.from(prefix),
       rangeEnd: Buffer.from(prefixEnd(prefix)),
       limit: 1,
     });
-    return revisionOf(answer);
+    return revisionOf(response);
   }
 
   async #writeIfUnchanged(
@@ -124,13 +124,13 @@ export class ObjectStore {
     version: number,
     request: etcdserverpb.RequestOp.$Properties,
   ): Promise<Guarded> {
-    const answer = await this.#client.txn({
+    const response = await this.#client.txn({
       compare: [unchanged(key, version)],
       success: [request],
       failure: [{ requestRange: { key: Buffer.from(key) } }],
     });
-    const [first] = answer.responses;
-    if (!answer.succeeded) return { done: false, current: first?.responseRange?.kvs?.map(objectOf)[0] };
+    const [first] = response.responses;
+    if (!response.succeeded) return { done: false, current: first?.responseRange?.kvs?.map(objectOf)[0] };
     return { done: true, revision: revisionOf(first?.responsePut ?? first?.responseDeleteRange) };
   }
 }
@@ -149,9 +149,9 @@ function unchanged(key: string, modRevision: number): etcdserverpb.Compare.$Prop
 
 /** An API server treats a response without a header as an error. */
 function revisionOf(
-  answer: { readonly header?: etcdserverpb.ResponseHeader.$Properties | null } | null | undefined,
+  response: { readonly header?: etcdserverpb.ResponseHeader.$Properties | null } | null | undefined,
 ): number {
-  const revision = Number(answer?.header?.revision ?? 0);
+  const revision = Number(response?.header?.revision ?? 0);
   if (revision === 0) throw new Error("nil header");
   return revision;
 }

@@ -68,7 +68,7 @@ async function runFaults(
     note(`whole after ${((performance.now() - from) / 1000).toFixed(1)} s`);
     for (const fault of victims.values()) faultCounts.set(fault, (faultCounts.get(fault) ?? 0) + 1);
     await loads.renew();
-    await loads.untilAnswered(CALLS_BETWEEN_FAULTS, HEALED_WITHIN_MS);
+    await loads.waitForSuccesses(CALLS_BETWEEN_FAULTS, HEALED_WITHIN_MS);
   }
   return faultCounts;
 }

@@ -13,7 +13,7 @@ import type { AddressedCluster, ClusterProcess } from "../../../harness/quorate-
 import { nodeExecutable, serviceMain } from "../../../harness/repository";
 
 const RESTART_AFTER_MS = 1000;
-const ANSWER_MS = 3000;
+const RESPONSE_TIMEOUT_MS = 3000;
 /** The timeout for a hash. A member hashes its whole history in the pauses of its other work. */
 const HASH_MS = 15_000;
 /** The flags for healing. A run heals the same member far more often than the default limit allows. */
@@ -135,7 +135,7 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
   }
 
   async ask<Result>(name: string, call: (client: EtcdClient) => Promise<Result>): Promise<Result> {
-    const client = new EtcdClient({ address: this.address(name), deadlineMs: ANSWER_MS });
+    const client = new EtcdClient({ address: this.address(name), deadlineMs: RESPONSE_TIMEOUT_MS });
     try {
       return await call(client);
     } finally {

@@ -39,9 +39,9 @@ export async function play(
   const socket = connect({ host: "127.0.0.1", port, noDelay: true });
   socket.on("error", () => undefined);
   const late = setTimeout(() => socket.destroy(), SENDING_MS_MAX);
-  let answers = "";
+  let responses = "";
   if (reads)
-    socket.on("data", (chunk: Buffer) => (answers += chunk.toString("latin1", 0, 4096 - answers.length)));
+    socket.on("data", (chunk: Buffer) => (responses += chunk.toString("latin1", 0, 4096 - responses.length)));
   for (let at = 0; at < bytes.length && !socket.destroyed; at += pieceBytes) {
     await new Promise((written) => socket.write(bytes.subarray(at, at + pieceBytes), written));
     await turn();
@@ -53,5 +53,5 @@ export async function play(
   await served()
     .then(served)
     .finally(() => socket.destroy());
-  return answers;
+  return responses;
 }

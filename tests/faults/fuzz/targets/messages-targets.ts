@@ -67,8 +67,8 @@ export const messagesTargets: readonly FuzzTarget[] = [
     encode: wire.encodePublisherElectionRequest,
   }),
   message(internal("PublisherElectionAnswer"), {
-    decode: wire.decodePublisherElectionAnswer,
-    encode: wire.encodePublisherElectionAnswer,
+    decode: wire.decodePublisherElectionResponse,
+    encode: wire.encodePublisherElectionResponse,
   }),
   message(internal("MembershipEntry"), {
     decode: wire.decodeMembershipEntry,
@@ -98,13 +98,13 @@ export const messagesTargets: readonly FuzzTarget[] = [
     encode: wire.encodeProposeRequest,
   }),
   message(internal("ProposeResponse"), {
-    decode: wire.decodeNodeAnswer,
-    encode: wire.encodeNodeAnswer,
+    decode: wire.decodeNodeResponse,
+    encode: wire.encodeNodeResponse,
   }),
   message(internal("ReadRequest"), { decode: wire.decodeReadRequest, encode: wire.encodeReadRequest }),
-  message(internal("ReadResponse"), { decode: wire.decodeNodeAnswer, encode: wire.encodeNodeAnswer }),
+  message(internal("ReadResponse"), { decode: wire.decodeNodeResponse, encode: wire.encodeNodeResponse }),
   message(internal("LeaseRequest"), { decode: wire.decodeLeaseRequest }),
-  message(internal("LeaseResponse"), { decode: wire.decodeNodeAnswer, encode: wire.encodeNodeAnswer }),
+  message(internal("LeaseResponse"), { decode: wire.decodeNodeResponse, encode: wire.encodeNodeResponse }),
   message(internal("MaintenanceRequest"), { decode: wire.decodeMaintenanceRequest }),
   message(internal("NodeStatus"), {
     decode: (bytes) => ({
@@ -112,7 +112,7 @@ export const messagesTargets: readonly FuzzTarget[] = [
       ...wire.decodeStatusWithTimeline(bytes),
       expired: wire.decodeExpiredLeases(bytes),
     }),
-    encode: (answer) => wire.encodeQuestionAnswer(answer, answer),
+    encode: (response) => wire.encodeNodeQueryResponse(response, response),
   }),
   message(internal("LeaderNotice"), { decode: wire.decodeLeaderNotice, encode: wire.encodeLeaderNotice }),
   message(api("WatchOpen"), { decode: protocol.decodeWatchOpen, encode: protocol.encodeWatchOpen }),

@@ -22,7 +22,7 @@ const HEADER_TIME_MS = 2000;
 const chunks = new ChunkPool();
 
 /** Sends frames after the preface. The first byte is the size of the parts in which they arrive. */
-async function answersTo(input: Uint8Array): Promise<unknown> {
+async function responsesTo(input: Uint8Array): Promise<unknown> {
   const sent: Buffer[] = [];
   const socket = new Duplex({
     read: () => undefined,
@@ -50,8 +50,8 @@ async function answersTo(input: Uint8Array): Promise<unknown> {
   const isAlive = !connection.destroyed;
   connection.destroy();
   if (connection.streamCount > 0) throw new Error("It keeps streams after its end");
-  const answers = `${isAlive} ${[...new Set(events)].join()} ${frameTypesIn(Buffer.concat(sent))}`;
-  return answers;
+  const responses = `${isAlive} ${[...new Set(events)].join()} ${frameTypesIn(Buffer.concat(sent))}`;
+  return responses;
 }
 
 /** The types of the last frames, which show how the connection has reacted. */
@@ -104,7 +104,7 @@ async function chunksOf(input: Uint8Array): Promise<unknown> {
 export const streamTargets: readonly AsyncFuzzTarget[] = [
   {
     name: "http2-connection",
-    decode: answersTo,
+    decode: responsesTo,
     declares: [],
     seeds: () =>
       Promise.resolve([

@@ -5,7 +5,7 @@ import type { NodeStatus, NodeMember } from "@quorate/wire";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";
-import { type NodeQueries, NODE_ANSWER_MS } from "../../routing/node-queries";
+import { type NodeQueries, NODE_TIMEOUT_MS } from "../../routing/node-queries";
 import type { CallOutcome } from "../../call/routed-call";
 import { type ApiMethod, fail } from "../../call/api-method";
 import { isReadable, lacksLeader } from "../api-calls";
@@ -46,7 +46,7 @@ export class ClusterApi {
     const remainingMs = search.deadline - this.clock.now();
     const member = search.candidates[search.at % Math.max(1, search.candidates.length)];
     if (remainingMs <= 0 || member === undefined) return fail(done, "timeout");
-    const timeoutMs = Math.max(1, Math.min(remainingMs, NODE_ANSWER_MS));
+    const timeoutMs = Math.max(1, Math.min(remainingMs, NODE_TIMEOUT_MS));
     // Pause before the next round, so that immediate refusals don't cause a busy loop.
     const next = { ...search, at: search.at + 1 };
     const pauseMs = next.at % search.candidates.length === 0 ? Math.min(200, remainingMs) : 0;

@@ -1,7 +1,7 @@
 import { copyOf, VirtualTime } from "@quorate/base";
 import { etcdserverpb, messageToJson } from "@quorate/protocol";
 import { roleOfLearnerFlag } from "@quorate/quorum";
-import { encodeMembershipResult, type NodeAnswer } from "@quorate/wire";
+import { encodeMembershipResult, type NodeResponse } from "@quorate/wire";
 import type { MemberId, Term } from "../../routing/leader-view";
 import type { CallOutcome } from "../../call/routed-call";
 import type { GatewayOptions } from "../../gateway";
@@ -27,7 +27,7 @@ type Method = keyof typeof REQUESTS;
 const CHANGES = ["memberAdd", "memberRemove", "memberUpdate", "memberPromote"] as const;
 
 /** Members 2 and 1, in the wrong order. */
-const CHANGED: NodeAnswer = {
+const CHANGED: NodeResponse = {
   kind: "results",
   results: [
     {
@@ -47,7 +47,7 @@ const CHANGED: NodeAnswer = {
   ],
 };
 
-function failedFor(code: "member-not-found" | "bad-transferee"): NodeAnswer {
+function failedFor(code: "member-not-found" | "bad-transferee"): NodeResponse {
   return { kind: "results", results: [{ ok: false, failure: { code, detail: "" } }] };
 }
 
@@ -232,11 +232,11 @@ describe("MembershipApi", () => {
       expect(nodes[1]!.orders).toHaveLength(1);
     });
 
-    it.each<[string, NodeAnswer | undefined]>([
+    it.each<[string, NodeResponse | undefined]>([
       ["nobody answered", undefined],
       ["the answer cannot be read", { kind: "results", results: [] }],
-    ])("is never tried twice when %s", (_why, answer) => {
-      nodes[0]!.order = () => answer;
+    ])("is never tried twice when %s", (_why, response) => {
+      nodes[0]!.order = () => response;
       expect(call("moveLeader", 8000)).toMatchObject({ failure: { unknownOutcome: true } });
       expect(nodes[0]!.orders).toHaveLength(1);
     });

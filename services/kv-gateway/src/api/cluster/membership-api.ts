@@ -13,7 +13,7 @@ import { decodeMembershipResult } from "@quorate/wire";
 import type { LeaderRequests, RequestLimits } from "../../routing/leader-requests";
 import type { MemberId } from "../../routing/leader-view";
 import type { ApiCalls } from "../api-calls";
-import type { AnswerCallback, Abandonable, ApiMethod, CallContext } from "../../call/api-method";
+import type { ResponseCallback, Abandonable, ApiMethod, CallContext } from "../../call/api-method";
 import { unknownOutcome } from "../../call/request-failure";
 import type { MemberDirectory } from "../../routing/member-directory";
 import { memberMessages, type MemberView } from "./cluster-api";
@@ -28,7 +28,7 @@ export interface MembershipApiOptions extends MemberView {
 }
 
 /** The fields that all responses to membership changes have. */
-interface ChangeAnswer {
+interface ChangeResponse {
   readonly header: etcdserverpb.ResponseHeader.$Properties;
   readonly members: etcdserverpb.Member.$Properties[];
 }
@@ -68,8 +68,8 @@ export class MembershipApi {
   readonly memberRemove: ApiMethod = (bytes, context, done) =>
     this.calls.checked(context, done, () => {
       const { ID } = decodeMessage("MemberRemoveRequest", etcdserverpb.MemberRemoveRequest, bytes);
-      return this.#change({ kind: "remove", id: toMemberId(ID) }, context, done, (answer) =>
-        etcdserverpb.MemberRemoveResponse.encode(answer).finish(),
+      return this.#change({ kind: "remove", id: toMemberId(ID) }, context, done, (response) =>
+        etcdserverpb.MemberRemoveResponse.encode(response).finish(),
       );
     });
 
@@ -81,15 +81,15 @@ export class MembershipApi {
         { kind: "update", id: toMemberId(ID), peerUrls: [...peerURLs] },
         context,
         done,
-        (answer) => etcdserverpb.MemberUpdateResponse.encode(answer).finish(),
+        (response) => etcdserverpb.MemberUpdateResponse.encode(response).finish(),
       );
     });
 
   readonly memberPromote: ApiMethod = (bytes, context, done) =>
     this.calls.checked(context, done, () => {
       const { ID } = decodeMessage("MemberPromoteRequest", etcdserverpb.MemberPromoteRequest, bytes);
-      return this.#change({ kind: "promote", id: toMemberId(ID) }, context, done, (answer) =>
-        etcdserverpb.MemberPromoteResponse.encode(answer).finish(),
+      return this.#change({ kind: "promote", id: toMemberId(ID) }, context, done, (response) =>
+        etcdserverpb.MemberPromoteResponse.encode(response).finish(),
       );
     });
 
@@ -109,7 +109,7 @@ export class MembershipApi {
     bytes: Uint8Array,
     limits: RequestLimits,
     context: CallContext,
-    done: AnswerCallback,
+    done: ResponseCallback,
   ): Abandonable | undefined {
     return this.calls.checked(context, done, () => {
       const { targetID } = decodeMessage("MoveLeaderRequest", etcdserverpb.MoveLeaderRequest, bytes);
@@ -127,8 +127,8 @@ export class MembershipApi {
   #change(
     change: MembershipChange,
     context: CallContext,
-    done: AnswerCallback,
-    encode: (answer: ChangeAnswer) => Uint8Array,
+    done: ResponseCallback,
+    encode: (response: ChangeResponse) => Uint8Array,
   ): void {
     const request = { changeId: this.drawId(), change };
     const skipHealthCheck =
@@ -138,15 +138,15 @@ export class MembershipApi {
       this.#requestLimits(context),
       (outcome) => {
         if (outcome.kind === "failed") return done(outcome);
-        const answer = this.#toChangeResponse(outcome.bytes, outcome.by);
+        const response = this.#toChangeResponse(outcome.bytes, outcome.by);
         // The change took effect, but the response can't be read.
-        if (answer === undefined) return done({ kind: "failed", failure: unknownOutcome("timeout") });
-        done({ kind: "ok", bytes: encode(answer) });
+        if (response === undefined) return done({ kind: "failed", failure: unknownOutcome("timeout") });
+        done({ kind: "ok", bytes: encode(response) });
       },
     );
   }
 
-  #toChangeResponse(bytes: Uint8Array, responder: MemberId): ChangeAnswer | undefined {
+  #toChangeResponse(bytes: Uint8Array, responder: MemberId): ChangeResponse | undefined {
     const result = tryDecode(decodeMembershipResult, bytes);
     if (result === undefined) return undefined;
     const { clusterId, raftTerm, members } = result;

@@ -5,7 +5,7 @@ import type { ApiMethod } from "../../call/api-method";
 import { definite, unknownOutcome } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import type { MemberId } from "../../routing/leader-view";
-import { NODE_ANSWER_MS } from "../../routing/node-queries";
+import { NODE_TIMEOUT_MS } from "../../routing/node-queries";
 import type { Routing } from "../../routing/routing";
 import type { ApiCalls } from "../api-calls";
 
@@ -42,9 +42,9 @@ export class SiteApi {
       } as const;
       this.#findMostUpToDate((member) => {
         if (member === undefined) return done(noMemberFailure);
-        this.routing.queries.failover(member, siteRequest, this.options.requestTimeoutMs, (answer) => {
-          if (answer === undefined) return done(TIMED_OUT);
-          const [result] = answer !== "absent" && answer.kind === "results" ? answer.results : [];
+        this.routing.queries.failover(member, siteRequest, this.options.requestTimeoutMs, (response) => {
+          if (response === undefined) return done(TIMED_OUT);
+          const [result] = response !== "absent" && response.kind === "results" ? response.results : [];
           done(result?.ok === true ? toSiteOutcome(result.bytes) : noMemberFailure);
         });
       });
@@ -58,7 +58,7 @@ export class SiteApi {
     let mostUpToDate: NodeStatus | undefined;
     if (pendingCount === 0) return done(undefined);
     for (const member of members)
-      queries.status(member, NODE_ANSWER_MS, (status) => {
+      queries.status(member, NODE_TIMEOUT_MS, (status) => {
         if (status !== undefined && (mostUpToDate === undefined || isMoreUpToDate(status, mostUpToDate))) mostUpToDate = status;
         pendingCount -= 1;
         if (pendingCount === 0) done(mostUpToDate?.memberId);

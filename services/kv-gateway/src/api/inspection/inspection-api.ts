@@ -160,8 +160,8 @@ export class InspectionApi {
   async countQueues(): Promise<void> {
     const { maintenance, wallClock } = this.dependencies;
     const outcome = await new Promise<CallOutcome>((resolve) =>
-      maintenance.ask({ kind: "queues" }, { timeoutMs: QUEUE_COUNT_TIMEOUT_MS, requireLeader: false }, (answer) =>
-        resolve(answer.kind === "ok" ? { ...answer, bytes: copyOf(answer.bytes) } : answer),
+      maintenance.ask({ kind: "queues" }, { timeoutMs: QUEUE_COUNT_TIMEOUT_MS, requireLeader: false }, (response) =>
+        resolve(response.kind === "ok" ? { ...response, bytes: copyOf(response.bytes) } : response),
       ),
     );
     this.#queueFailures = outcome.kind === "ok" ? 0 : this.#queueFailures + 1;

@@ -3,7 +3,7 @@ import {
   mergedRecords,
   type ClusterEvent,
   type RevisionTime,
-  type TimelineAnswer,
+  type TimelineResponse,
 } from "@quorate/inspection";
 import type { StatusWithTimeline } from "@quorate/wire";
 
@@ -21,6 +21,6 @@ export function timesIn(statuses: readonly StatusWithTimeline[]): RevisionTime[]
     .filter(({ revision }, index, all) => all[index - 1]?.revision !== revision);
 }
 
-function parseTimelines(statuses: readonly StatusWithTimeline[]): TimelineAnswer[] {
-  return statuses.map(({ timeline = "{}" }) => JSON.parse(timeline) as TimelineAnswer);
+function parseTimelines(statuses: readonly StatusWithTimeline[]): TimelineResponse[] {
+  return statuses.map(({ timeline = "{}" }) => JSON.parse(timeline) as TimelineResponse);
 }

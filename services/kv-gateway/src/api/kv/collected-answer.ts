@@ -1,7 +1,7 @@
 import { JoinedBytes, lendMemory, returnMemory } from "@quorate/base";
 
 /** Collects the slices of a large range response until the last one has arrived. */
-export interface CollectedAnswer {
+export interface ResponseCollector {
   /** Takes ownership of encoded key-values, and releases their memory when it is done with them. */
   add(kvs: Uint8Array): void;
   /** Frees what was added. More may be added afterwards. */
@@ -11,7 +11,7 @@ export interface CollectedAnswer {
 }
 
 /** Collects a response as a list of chunks, for a caller that writes them to its socket one by one. The slices aren't copied. */
-export class AnswerInPieces implements CollectedAnswer {
+export class ChunkedCollector implements ResponseCollector {
   readonly #chunks: Uint8Array[] = [];
 
   add(kvs: Uint8Array): void {
@@ -22,13 +22,13 @@ export class AnswerInPieces implements CollectedAnswer {
     for (const chunk of this.#chunks.splice(0)) returnMemory(chunk);
   }
 
-  finish(head: Uint8Array, tail: Uint8Array): ReturnType<CollectedAnswer["finish"]> {
+  finish(head: Uint8Array, tail: Uint8Array): ReturnType<ResponseCollector["finish"]> {
     return { bytes: head, pieces: new JoinedBytes([...this.#chunks.splice(0), tail]) };
   }
 }
 
 /** Collects a response in one buffer, for a caller that needs a single array. */
-export class JoinedAnswer implements CollectedAnswer {
+export class ContiguousCollector implements ResponseCollector {
   /** Grows in place, so slices are copied once and only written bytes take memory. */
   readonly #buffer: ArrayBuffer;
 
@@ -47,7 +47,7 @@ export class JoinedAnswer implements CollectedAnswer {
     this.#buffer.resize(0);
   }
 
-  finish(head: Uint8Array, tail: Uint8Array): ReturnType<CollectedAnswer["finish"]> {
+  finish(head: Uint8Array, tail: Uint8Array): ReturnType<ResponseCollector["finish"]> {
     // Concatenated protobuf messages merge, so the header may come last.
     this.add(head);
     this.add(tail);

@@ -177,12 +177,12 @@ describe("KvApi", () => {
   it("fails after the request timeout or the caller's deadline", () => {
     const time = new VirtualTime();
     const { gateway } = testGateway({ clock: time, scheduler: time });
-    const answeredAt: number[] = [];
+    const respondedAt: number[] = [];
     for (const timeoutMs of [Infinity, 60_000, 500]) {
-      gateway.kv.put(putOf(1), { ...CONTEXT, timeoutMs }, () => void answeredAt.push(time.now()));
+      gateway.kv.put(putOf(1), { ...CONTEXT, timeoutMs }, () => void respondedAt.push(time.now()));
     }
     time.advance(10_000);
-    expect(answeredAt).toEqual([500, 7000, 7000]);
+    expect(respondedAt).toEqual([500, 7000, 7000]);
   });
 
   it("fails pending calls when the gateway closes", () => {

@@ -25,8 +25,8 @@ import {
 import type { KeyRequest, ReadCall, WriteCall, WriteKind } from "../../call/routed-call";
 import type { RateQuotas } from "../../middleware/limits/rate-quotas";
 import type { ApiCalls } from "../api-calls";
-import type { Abandonable, AnswerCallback, ApiMethod, CallContext } from "../../call/api-method";
-import type { AnswerBudget } from "../answer-budget";
+import type { Abandonable, ResponseCallback, ApiMethod, CallContext } from "../../call/api-method";
+import type { ResponseBudget } from "../answer-budget";
 import type { MaintenanceApi } from "../maintenance/maintenance-api";
 import { unknownOutcome, type FailureCode, type RequestFailure } from "../../call/request-failure";
 import { comparedRangesOf, keptValuesOf } from "./hidden-work";
@@ -60,7 +60,7 @@ export interface KvReaders extends ReaderPair {
 
 export interface KvApiDependencies {
   /** Memory for responses that come in parts. */
-  readonly answers: AnswerBudget;
+  readonly responseBudget: ResponseBudget;
   readonly calls: ApiCalls;
   readonly proposer: ActorRef<WriteCall>;
   readonly history: Pick<HistoryGuard, "refusalOf" | "isNearlyFull">;
@@ -87,7 +87,7 @@ export class KvApi implements SliceReader {
       if (error !== undefined) return error;
       return new UnaryRange(
         { request, bytes, context },
-        { kv: this, answers: this.dependencies.answers, clock: this.dependencies.clock, done },
+        { kv: this, responseBudget: this.dependencies.responseBudget, clock: this.dependencies.clock, done },
       );
     });
 
@@ -137,7 +137,7 @@ export class KvApi implements SliceReader {
       takesLarge,
     }: SliceOptions,
     context: CallContext,
-    done: AnswerCallback,
+    done: ResponseCallback,
   ): ReadCall {
     const { calls, readers } = this.dependencies;
     const call = calls.begin("slice", bytes, context, done);
@@ -157,7 +157,7 @@ export class KvApi implements SliceReader {
   }
 
   /** Delays the response to a compaction until the member has deleted the compacted revisions. */
-  #afterPhysicalCompaction(revision: Revision, context: CallContext, done: AnswerCallback): AnswerCallback {
+  #afterPhysicalCompaction(revision: Revision, context: CallContext, done: ResponseCallback): ResponseCallback {
     const { clock, maintenance } = this.dependencies;
     const startedAt = clock.now();
     return (outcome) => {
@@ -169,7 +169,7 @@ export class KvApi implements SliceReader {
     };
   }
 
-  #readTxn(request: TxnRequest, bytes: Uint8Array, context: CallContext, done: AnswerCallback): Abandonable {
+  #readTxn(request: TxnRequest, bytes: Uint8Array, context: CallContext, done: ResponseCallback): Abandonable {
     const { readers } = this.dependencies;
     if (!readsRanges(request)) return this.#sendReadTxn(readers, { request, bytes, context }, done);
     let retry: ReadCall | undefined;
@@ -187,7 +187,7 @@ export class KvApi implements SliceReader {
       bytes,
       context,
     }: { readonly request: TxnRequest; readonly bytes: Uint8Array; readonly context: CallContext },
-    done: AnswerCallback,
+    done: ResponseCallback,
   ): ReadCall {
     const call = this.dependencies.calls.begin("txn", bytes, context, done);
     call.key = firstKeyOf(request);
@@ -201,7 +201,7 @@ export class KvApi implements SliceReader {
     request: KeyRequest | undefined,
     bytes: Uint8Array,
     context: CallContext,
-    done: AnswerCallback,
+    done: ResponseCallback,
     addsData = kind === "put",
   ): WriteCall | FailureCode {
     const { calls, proposer, history, rates } = this.dependencies;

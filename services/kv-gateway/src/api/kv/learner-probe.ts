@@ -5,7 +5,7 @@ import type { Abandonable, ApiMethod } from "../../call/api-method";
 import { definite } from "../../call/request-failure";
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";
-import { NODE_ANSWER_MS, type NodeQueries } from "../../routing/node-queries";
+import { NODE_TIMEOUT_MS, type NodeQueries } from "../../routing/node-queries";
 
 /** The request of `etcdctl endpoint health`. */
 const PROBE = Uint8Array.from(etcdserverpb.RangeRequest.encode({ key: utf8("health") }).finish());
@@ -38,7 +38,7 @@ export function refusingProbeAtLearner(
     let call: Abandonable | undefined;
     let isAbandoned = false;
     // The member directory may be seconds old, and mistakes a learner that has just started for a voter.
-    queries.status(homeMember, NODE_ANSWER_MS, (status) => {
+    queries.status(homeMember, NODE_TIMEOUT_MS, (status) => {
       if (status?.members.some((member) => member.id === homeMember && hasVote(member)) === true)
         voter = homeMember;
       if (isAbandoned) return;

@@ -40,7 +40,7 @@ function build(keys: number, keysAtOnce: number, largeAnswerBytesMax = 100_000, 
     });
     return outcomes;
   };
-  return { send, ask, range, answers: gateway.answers, names, store, nodes, time };
+  return { send, ask, range, responseBudget: gateway.responseBudget, names, store, nodes, time };
 }
 
 function readable(bytes: Uint8Array) {
@@ -123,17 +123,17 @@ describe("a Range whose response comes in slices", () => {
   });
 
   it.each([3000, 2100])("is answered in its turn if six don't fit into %i bytes", (bytesMax) => {
-    const { send, time, answers } = build(100, 10, bytesMax);
-    const answered: unknown[] = [];
+    const { send, time, responseBudget: responses } = build(100, 10, bytesMax);
+    const responded: unknown[] = [];
     const note = (name: string) => (outcome: CallOutcome) =>
-      answered.push(
+      responded.push(
         outcome.kind === "ok" ? `${name} ${readable(outcome.bytes).keys.length}` : outcome.failure.code,
       );
     for (let at = 0; at < 6; at += 1) send({}, note("many"));
     send({}, note("other"), { client: { protocol: "grpc", address: "other:1" } });
     time.advance(5000);
-    expect(answered.toSorted()).toEqual([...Array<string>(6).fill("many 100"), "other 100"]);
-    expect([answered.indexOf("other 100") <= 2, answers.held]).toEqual([true, 0]);
+    expect(responded.toSorted()).toEqual([...Array<string>(6).fill("many 100"), "other 100"]);
+    expect([responded.indexOf("other 100") <= 2, responses.held]).toEqual([true, 0]);
   });
 
   describe("for a caller that takes parts", () => {
@@ -175,9 +175,9 @@ describe("a Range whose response comes in slices", () => {
   });
 
   it("stops waiting at its deadline, and over NATS after a minute", () => {
-    const { send, ask, time, answers } = build(100, 10, 2100);
+    const { send, ask, time, responseBudget: responses } = build(100, 10, 2100);
     ask({}, (outcome) => void (outcome.kind === "ok" && outcome.hold?.keep()));
-    const { held } = answers;
+    const { held } = responses;
     const ends: string[] = [];
     const note = (outcome: CallOutcome) => ends.push(outcome.kind === "ok" ? "ok" : outcome.failure.code);
     send({}, note, { timeoutMs: 20_000 });
@@ -187,7 +187,7 @@ describe("a Range whose response comes in slices", () => {
       [0, 1, 2],
       ["timeout", "timeout"],
     ]);
-    expect([answers.held, answers.hasWaiting]).toEqual([held, false]);
+    expect([responses.held, responses.hasWaiting]).toEqual([held, false]);
   });
 
   it("sends a sorted range that was put off in a request of its own", () => {

@@ -8,17 +8,17 @@ import {
   type RangeEnd,
 } from "@quorate/protocol";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
-import { type AnswerBudget, type AnswerClaim, type AnswerRefusal, answerHolding } from "../answer-budget";
+import { type ResponseBudget, type MemoryReservation, type ResponseRefusal, respondWithReservation } from "../answer-budget";
 import {
-  type AnswerCallback,
-  ANSWER_BYTES_MAX,
+  type ResponseCallback,
+  RESPONSE_BYTES_MAX,
   type Abandonable,
   type CallContext,
   fail,
 } from "../../call/api-method";
 import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
 import { shareOf } from "../../call/shares";
-import { AnswerInPieces, JoinedAnswer, type CollectedAnswer } from "./collected-answer";
+import { ChunkedCollector, ContiguousCollector, type ResponseCollector } from "./collected-answer";
 import { RangeSlices, type SliceReader } from "./range-slices";
 
 export interface UnaryRangeCall {
@@ -30,9 +30,9 @@ export interface UnaryRangeCall {
 
 interface UnaryRangeDependencies {
   readonly kv: SliceReader;
-  readonly answers: AnswerBudget;
+  readonly responseBudget: ResponseBudget;
   readonly clock: Clock;
-  readonly done: AnswerCallback;
+  readonly done: ResponseCallback;
 }
 
 /** Attempts for a range without a revision, whose first revision may be compacted while it is read. */
@@ -58,7 +58,7 @@ export class UnaryRange implements Abandonable {
   #currentCall: Abandonable;
   #partsCall: Abandonable | undefined;
   /** Set if the response had to wait for memory. */
-  #reservation: AnswerClaim | undefined;
+  #reservation: MemoryReservation | undefined;
   /** The call's deadline. Set only for a large response, which may have to wait for memory. */
   #deadline: Timer | undefined;
   /** True after a node has deferred a sorted range, because it must read it in several steps. */
@@ -93,12 +93,12 @@ export class UnaryRange implements Abandonable {
 
   /** Returns how many more bytes the connection may use for joined responses. */
   #connectionAllowance(): number {
-    const { answers: responseBudget } = this.dependencies;
+    const { responseBudget } = this.dependencies;
     return this.#takesParts ? responseBudget.bytesMax / 2 - responseBudget.heldBy(shareOf(this.#call.context)) : Infinity;
   }
 
   #startStallTimer(): void {
-    const { answers: responseBudget, clock } = this.dependencies;
+    const { responseBudget, clock } = this.dependencies;
     const { grants } = responseBudget;
     this.#stallTimer = clock.setTimer(STALL_TIMEOUT_MS, () => {
       if (!responseBudget.hasWaiting || responseBudget.grants !== grants) return this.#startStallTimer();
@@ -109,7 +109,7 @@ export class UnaryRange implements Abandonable {
 
   #requestFirstSlice(): ReadCall {
     const { request, bytes, context } = this.#call;
-    const { kv, answers: responseBudget } = this.dependencies;
+    const { kv, responseBudget } = this.dependencies;
     const options = {
       range: request,
       serializable: request.serializable,
@@ -215,19 +215,19 @@ export class UnaryRange implements Abandonable {
   }
 
   /** Responds with a large response that arrived in one slice. It has the same memory limits as one that is joined. */
-  #respondLarge({ bytes, hold }: Extract<CallOutcome, { readonly kind: "ok" }>, reservation: AnswerClaim): void {
+  #respondLarge({ bytes, hold }: Extract<CallOutcome, { readonly kind: "ok" }>, reservation: MemoryReservation): void {
     const done = (outcome: CallOutcome): void => this.#done(outcome);
-    if (bytes.length > responseSizeLimit(this.#call.context, this.dependencies.answers)) {
+    if (bytes.length > responseSizeLimit(this.#call.context, this.dependencies.responseBudget)) {
       reservation.release();
       return fail(done, "answer-too-large");
     }
     const ownedBytes = hold === undefined ? new Uint8Array(bytes) : bytes; // memory may only become free later
     this.#currentCall = { abandon: () => reservation.release() };
-    const onSettled = (refusal: AnswerRefusal | undefined): void => {
-      if (refusal === undefined) return answerHolding(ownedBytes, reservation, done);
+    const onSettled = (refusal: ResponseRefusal | undefined): void => {
+      if (refusal === undefined) return respondWithReservation(ownedBytes, reservation, done);
       // The response is larger than its reservation, and had to give that up while it waited for the rest. It is complete, so it needn't be
       // read again. It only waits for memory once more.
-      if (refusal === "gave-way") return reservation.takeAll(ownedBytes.length, () => answerHolding(ownedBytes, reservation, done));
+      if (refusal === "gave-way") return reservation.takeAll(ownedBytes.length, () => respondWithReservation(ownedBytes, reservation, done));
       reservation.release();
       fail(done, refusal);
     };
@@ -240,15 +240,15 @@ function isSorted({ sortOrder, sortTarget }: RangeRequest): boolean {
 }
 
 /** The most bytes that the caller and the memory for large responses allow. */
-function responseSizeLimit({ answerBytesMax = ANSWER_BYTES_MAX }: CallContext, budget: AnswerBudget): number {
-  return Math.min(answerBytesMax, budget.bytesMax);
+function responseSizeLimit({ responseBytesMax = RESPONSE_BYTES_MAX }: CallContext, budget: ResponseBudget): number {
+  return Math.min(responseBytesMax, budget.bytesMax);
 }
 
 /** Reads the slices of a large range and joins them within the memory budget. It starts again if it is preempted, or its revision is compacted. */
 class LargeRange implements Abandonable {
-  #reservation: AnswerClaim;
+  #reservation: MemoryReservation;
   readonly #bytesMax: number;
-  readonly #collector: CollectedAnswer;
+  readonly #collector: ResponseCollector;
   #length = 0;
   #slices: RangeSlices;
   #attempts = 1;
@@ -260,11 +260,11 @@ class LargeRange implements Abandonable {
     private readonly call: UnaryRangeCall,
     private readonly dependencies: UnaryRangeDependencies & { readonly room: () => number },
     first: CallOutcome,
-    reservation: AnswerClaim,
+    reservation: MemoryReservation,
   ) {
-    this.#bytesMax = responseSizeLimit(call.context, dependencies.answers);
+    this.#bytesMax = responseSizeLimit(call.context, dependencies.responseBudget);
     this.#reservation = reservation;
-    this.#collector = call.context.takesParts === true ? new AnswerInPieces() : new JoinedAnswer(this.#bytesMax);
+    this.#collector = call.context.takesParts === true ? new ChunkedCollector() : new ContiguousCollector(this.#bytesMax);
     this.#slices = this.#open();
     this.#slices.take(first);
   }
@@ -291,7 +291,7 @@ class LargeRange implements Abandonable {
       this.#length + bytes > this.#bytesMax || (this.#length > 0 && bytes > this.dependencies.room());
     if (isTooLarge) return this.#end(definite("answer-too-large"));
     let isSettled = false;
-    const onSettled = (refusal: AnswerRefusal | undefined): void => {
+    const onSettled = (refusal: ResponseRefusal | undefined): void => {
       isSettled = true;
       if (this.#isFinished) return;
       if (refusal === "gave-way") return this.#restart();
@@ -322,7 +322,7 @@ class LargeRange implements Abandonable {
     this.#collector.drop();
     this.#slices.abandon();
     this.#reservation.release();
-    this.#reservation = this.dependencies.answers.open(shareOf(this.call.context));
+    this.#reservation = this.dependencies.responseBudget.open(shareOf(this.call.context));
     this.#slices = this.#open();
     this.#reservation.reserve(bytes, () => this.#slices.next());
   }
@@ -330,7 +330,7 @@ class LargeRange implements Abandonable {
   #succeed(head: Uint8Array, tail: Uint8Array): void {
     this.#isFinished = true;
     const { bytes, ...remainder } = this.#collector.finish(head, tail);
-    answerHolding(bytes, this.#reservation, this.dependencies.done, remainder);
+    respondWithReservation(bytes, this.#reservation, this.dependencies.done, remainder);
   }
 
   #end(failure: RequestFailure): void {

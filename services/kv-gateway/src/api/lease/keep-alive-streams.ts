@@ -38,7 +38,7 @@ export class KeepAliveStreams {
 interface OutstandingRenewal {
   call: Abandonable | undefined;
   /** The encoded response, or `undefined` until it arrives. */
-  answer: Uint8Array | undefined;
+  response: Uint8Array | undefined;
 }
 
 /** One stream of renewals for any number of leases. Responses are sent in the order of the requests. */
@@ -68,11 +68,11 @@ class KeepAliveStream implements StreamCall {
 
   receive(request: Uint8Array): void {
     if (this.#ended) return;
-    const outstanding: OutstandingRenewal = { call: undefined, answer: undefined };
+    const outstanding: OutstandingRenewal = { call: undefined, response: undefined };
     this.#outstanding.push(outstanding);
     outstanding.call = this.dependencies.keepAlive(request, this.context, (outcome) => {
       if (outcome.kind === "failed") return this.fail(outcome.failure);
-      outstanding.answer = new Uint8Array(outcome.bytes); // copied, since it may wait for earlier responses
+      outstanding.response = new Uint8Array(outcome.bytes); // copied, since it may wait for earlier responses
       this.#flushResponses();
     });
     this.#pauseOrResume();
@@ -102,9 +102,9 @@ class KeepAliveStream implements StreamCall {
     if (this.#ended) return;
     const { sink } = this.dependencies;
     let sentCount = 0;
-    for (const { answer } of this.#outstanding) {
-      if (answer === undefined) break;
-      if (!sink.send(answer)) this.#isBlocked = true;
+    for (const { response } of this.#outstanding) {
+      if (response === undefined) break;
+      if (!sink.send(response)) this.#isBlocked = true;
       sentCount += 1;
     }
     this.#outstanding.splice(0, sentCount);

@@ -13,7 +13,7 @@ import {
 import type { LeaseQueryCall, ReadCall, WriteCall } from "../../call/routed-call";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { ApiCalls } from "../api-calls";
-import type { AnswerCallback, ApiMethod, CallContext, Abandonable } from "../../call/api-method";
+import type { ResponseCallback, ApiMethod, CallContext, Abandonable } from "../../call/api-method";
 
 export interface LeaseApiDependencies {
   readonly calls: ApiCalls;
@@ -78,7 +78,7 @@ export class LeaseApi {
         this.dependencies.calls.send(this.dependencies.leaseReader, "keep-alive", bytes, context, done);
       const access = { id, access: "write" } as const;
       // A renewal must not wait behind a large write. The leader's applied state has every acknowledged change of users, unless the leader was just elected. So only a refusal is checked again, with a linearizable read.
-      const recheck: AnswerCallback = (outcome) =>
+      const recheck: ResponseCallback = (outcome) =>
         outcome.kind === "failed" && outcome.failure.code === "timeout"
           ? done(outcome)
           : void this.#withAccess(access, context, done, renew);
@@ -106,7 +106,7 @@ export class LeaseApi {
   #withAccess(
     access: LeaseAccess,
     context: CallContext,
-    done: AnswerCallback,
+    done: ResponseCallback,
     next: () => Abandonable,
     reader = this.dependencies.linearizable,
   ): Abandonable {

@@ -1,7 +1,7 @@
 import { VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb } from "@quorate/protocol";
-import type { NodeAnswer } from "@quorate/wire";
+import type { NodeResponse } from "@quorate/wire";
 import type { CallOutcome } from "../../call/routed-call";
 import type { GatewayOptions } from "../../gateway";
 import { memberId } from "../../../testing/bench";
@@ -71,16 +71,16 @@ describe("a hash", () => {
     expect(asked()).toEqual([1, 0, 0]);
   });
 
-  it.each<[NodeAnswer, string]>([
+  it.each<[NodeResponse, string]>([
     [refuse("overloaded", 5, memberId(2)), "too-many-requests"],
     [{ kind: "results", results: [{ ok: false, failure: { code: "compacted", detail: "" } }] }, "compacted"],
     [
       { kind: "results", results: [{ ok: false, failure: { code: "future-revision", detail: "" } }] },
       "future-revision",
     ],
-  ])("is refused with the member's reason (%#)", (answer, code) => {
+  ])("is refused with the member's reason (%#)", (response, code) => {
     const { time, gateway, nodes, call } = build();
-    nodes[0].maintenance = () => answer;
+    nodes[0].maintenance = () => response;
     const outcomes = call(gateway.maintenance.hashKv, REQUEST);
     time.advance(10);
     expect(outcomes).toMatchObject([{ failure: { code } }]);
@@ -122,12 +122,12 @@ describe("defragment", () => {
   it.each([
     ["the member has deleted the compacted versions", 2, 2500],
     ["half of its caller's time is over", Infinity, 5100],
-  ])("succeeds once %s", (_, answeredAsk, afterMs) => {
+  ])("succeeds once %s", (_, answeredAttempt, afterMs) => {
     const { time, gateway, nodes, call, asked } = build();
     const status = { ...nodes[0].status(), compactRevision: 5 as Revision };
     nodes[0].status = () => status;
     nodes[0].maintenance = () =>
-      asked()[0]! < answeredAsk ? undefined : { kind: "results", results: [DONE] };
+      asked()[0]! < answeredAttempt ? undefined : { kind: "results", results: [DONE] };
     const outcomes = call(gateway.maintenance.defragment, new Uint8Array(0), 10_000);
     time.advance(afterMs - 1000);
     expect(outcomes).toEqual([]);

@@ -3,14 +3,14 @@ import type { Revision } from "@quorate/mvcc";
 import { ALARM_NAMES, etcdserverpb, headerRevisionOf, wireId } from "@quorate/protocol";
 import { isLearnerRole } from "@quorate/quorum";
 import type { Alarm } from "@quorate/state-machine";
-import type { NodeAnswer, NodeStatus, RawMaintenanceQuery } from "@quorate/wire";
+import type { NodeResponse, NodeStatus, RawMaintenanceQuery } from "@quorate/wire";
 import { LeaderStatus } from "../../routing/leader-status";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";
 import type { NewestRevision } from "../../routing/newest-revision";
 import type { NodeQueries } from "../../routing/node-queries";
-import { type AnswerCallback, type ApiMethod, type CallContext, fail } from "../../call/api-method";
+import { type ResponseCallback, type ApiMethod, type CallContext, fail } from "../../call/api-method";
 import { isReadable, lacksLeader } from "../api-calls";
 import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION, ETCD_STORAGE_VERSION } from "../../version";
 
@@ -118,14 +118,14 @@ export class MaintenanceApi {
     const [member] = this.#candidates();
     if (member === undefined) return pollAgain();
     const timeoutMs = Math.min(remainingMs, COMPACTION_POLL_TIMEOUT_MS);
-    this.queries.maintenance(member, { kind: "compacted", revision }, timeoutMs, (answer) => {
-      const isDone = answer !== "absent" && answer?.kind === "results" && answer.results[0]?.ok === true;
+    this.queries.maintenance(member, { kind: "compacted", revision }, timeoutMs, (response) => {
+      const isDone = response !== "absent" && response?.kind === "results" && response.results[0]?.ok === true;
       if (isDone) done(true);
       else pollAgain();
     });
   }
 
-  #respondWithStatus(encode: StatusEncoder, { timeoutMs }: CallContext, done: AnswerCallback): undefined {
+  #respondWithStatus(encode: StatusEncoder, { timeoutMs }: CallContext, done: ResponseCallback): undefined {
     const deadline = this.clock.now() + Math.min(timeoutMs, this.options.requestTimeoutMs);
     const revision = this.newest.toldRevision;
     const respond = (status: NodeStatus): void => {
@@ -146,8 +146,8 @@ export class MaintenanceApi {
     return undefined;
   }
 
-  #hash(query: RawMaintenanceQuery, context: CallContext, done: AnswerCallback): undefined {
-    const recordRevision: AnswerCallback = (outcome) => {
+  #hash(query: RawMaintenanceQuery, context: CallContext, done: ResponseCallback): undefined {
+    const recordRevision: ResponseCallback = (outcome) => {
       if (outcome.kind === "ok") this.newest.note(headerRevisionOf(outcome.bytes));
       done(outcome);
     };
@@ -159,7 +159,7 @@ export class MaintenanceApi {
    *
    * @param minRevision The member gets a moment to catch up to this revision.
    */
-  ask(query: RawMaintenanceQuery, context: CallContext, done: AnswerCallback, minRevision = 0): undefined {
+  ask(query: RawMaintenanceQuery, context: CallContext, done: ResponseCallback, minRevision = 0): undefined {
     if (lacksLeader(context, this.tracker, done)) return undefined;
     const deadline = this.clock.now() + Math.min(context.timeoutMs, LONG_OPERATION_TIMEOUT_MS);
     this.#queryCandidates(this.#candidates(), { query, minRevision, deadline }, done);
@@ -167,7 +167,7 @@ export class MaintenanceApi {
   }
 
   /** Queries the first candidate. It tries the next only if a member isn't connected, or can't catch up: a slow hash would not be faster at another member. */
-  #queryCandidates(candidates: readonly MemberId[], pendingQuery: PendingQuery, done: AnswerCallback): void {
+  #queryCandidates(candidates: readonly MemberId[], pendingQuery: PendingQuery, done: ResponseCallback): void {
     const { query, minRevision, deadline } = pendingQuery;
     const [member, ...others] = candidates;
     const remainingMs = (): number => deadline - this.clock.now();
@@ -175,10 +175,10 @@ export class MaintenanceApi {
     if (member === undefined) return fail(done, "member-unreachable");
     const tryNext = (): void => this.#queryCandidates(others, pendingQuery, done);
     const send = (): void =>
-      this.queries.maintenance(member, query, Math.max(1, remainingMs()), (answer) => {
-        if (answer === "absent") tryNext();
-        else if (answer === undefined) fail(done, "timeout");
-        else completeCall(answer, done);
+      this.queries.maintenance(member, query, Math.max(1, remainingMs()), (response) => {
+        if (response === "absent") tryNext();
+        else if (response === undefined) fail(done, "timeout");
+        else completeCall(response, done);
       });
     if (minRevision === 0) return send();
     // An operator uses the hash to examine a member that is stuck at an entry which it can't apply. So the last candidate is queried even if it can't catch up.
@@ -256,14 +256,14 @@ function alarmText({ type, memberId }: Alarm): string {
   return `${member}alarm:${ALARM_NAMES[type]} `;
 }
 
-function completeCall(answer: NodeAnswer, done: AnswerCallback): void {
-  if (answer.kind === "refused") {
-    const { reason } = answer.refusal;
+function completeCall(response: NodeResponse, done: ResponseCallback): void {
+  if (response.kind === "refused") {
+    const { reason } = response.refusal;
     if (reason === "overloaded") fail(done, "too-many-requests");
     else fail(done, "internal", `the member refused: ${reason}`);
     return;
   }
-  const [result] = answer.results;
+  const [result] = response.results;
   if (result === undefined) return fail(done, "member-unreachable");
   if (result.ok) done({ kind: "ok", bytes: result.bytes });
   else fail(done, result.failure.code, result.failure.detail);

@@ -22,7 +22,7 @@ jest.setTimeout(30_000);
 
 /** A gateway and a member with a state. */
 function build(
-  options: { readonly hasHome?: boolean; readonly answers?: (request: BackupRequest) => boolean } = {},
+  options: { readonly hasHome?: boolean; readonly responds?: (request: BackupRequest) => boolean } = {},
 ) {
   const spoolDirectory = mkdtempSync(join(tmpdir(), "quorate-spool-"));
   const home = options.hasHome === false ? {} : { homeMember: memberId(1) };
@@ -48,7 +48,7 @@ function build(
       const { transfer, sequence } = request;
       const chunks = held.get(transfer) ?? chunksOf(transfer, state.store, state.machine.position, 20);
       held.set(transfer, chunks);
-      const isHeld = options.answers?.(request) ?? true;
+      const isHeld = options.responds?.(request) ?? true;
       node.publish(reply, (isHeld ? chunks[sequence] : undefined) ?? encodeSnapshotGone(transfer, sequence));
     });
   };
@@ -121,7 +121,7 @@ describe("Maintenance.Snapshot", () => {
 
   it("fails without a digest if the member no longer holds its state", async () => {
     const { gateway, serve, stop } = build({
-      answers: (request) => request.kind === "read" && request.sequence < 3,
+      responds: (request) => request.kind === "read" && request.sequence < 3,
     });
     serve(memberId(1));
     const { messages, ended } = call(gateway);
@@ -146,7 +146,7 @@ describe("Maintenance.Snapshot", () => {
   it("asks another member if one has too many backups running", async () => {
     const { gateway, serve, asked, stop } = build({
       hasHome: false,
-      answers: () => asked.at(-1)!.member !== asked[0]!.member,
+      responds: () => asked.at(-1)!.member !== asked[0]!.member,
     });
     for (const id of [1, 2, 3]) serve(memberId(id));
     while (gateway.directory.voters.length < 3) await new Promise(setImmediate);
@@ -156,7 +156,7 @@ describe("Maintenance.Snapshot", () => {
   });
 
   it("is refused if all members or the gateway are busy", async () => {
-    const { gateway, serve, stop } = build({ answers: () => false });
+    const { gateway, serve, stop } = build({ responds: () => false });
     serve(memberId(1));
     expect(await call(gateway).ended).toMatchObject({ code: "too-many-requests" });
     const running = [call(gateway), call(gateway), call(gateway)];

@@ -1,6 +1,6 @@
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";
-import { NODE_ANSWER_MS } from "../../routing/node-queries";
+import { NODE_TIMEOUT_MS } from "../../routing/node-queries";
 import { definite, statusOf, type RequestFailure } from "../../call/request-failure";
 import type { StreamMethod } from "../../call/stream-method";
 import { SnapshotStream, type SnapshotDependencies } from "./snapshot-stream";
@@ -74,7 +74,7 @@ export class SnapshotApi {
             text: `a snapshot for ${client} failed: ${statusOf(outcome).message}`,
           } as const);
     for (const member of directory.all)
-      queries.timeline(member, { told: [event] }, NODE_ANSWER_MS, () => undefined);
+      queries.timeline(member, { told: [event] }, NODE_TIMEOUT_MS, () => undefined);
   }
 
   /** Returns only the home member, or all members: followers first, then the busier leader, then learners. */

@@ -44,7 +44,7 @@ const TRANSFER_OPTIONS = {
   since: 0,
   bytesPerSecondMax: Infinity,
   windowChunks: 4,
-  answerMs: 2000,
+  retryAfterMs: 2000,
   giveUpMs: 15_000,
 };
 const SORT_BYTES_MAX = 16 * 1024 * 1024;
@@ -144,9 +144,9 @@ export class SnapshotStream {
       if (!isEligible) continue;
       const { drawTransfer: randomTransferId } = this.dependencies;
       this.#source = new StateChunks({ ...TRANSFER_OPTIONS, member, transfer: randomTransferId() }, this.dependencies);
-      const answer = await this.#source.open();
-      if (answer === "open") return this.#source;
-      busy ||= answer === "busy";
+      const response = await this.#source.open();
+      if (response === "open") return this.#source;
+      busy ||= response === "busy";
       this.#source[Symbol.dispose]();
     }
     return busy ? definite("too-many-requests") : undefined;

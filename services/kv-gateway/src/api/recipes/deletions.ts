@@ -38,8 +38,8 @@ export class Deletions {
     this.#waiters.set(watchId, waiter);
     this.#stream ??= this.watch.open(
       {
-        write: (answer) => this.#receive(answer),
-        writeShared: (shared) => shared.sendWhole((answer) => this.#receive(answer)),
+        write: (response) => this.#receive(response),
+        writeShared: (shared) => shared.sendWhole((response) => this.#receive(response)),
         fail: (failure) => this.#fail(new RecipeError(failure)),
       },
       false,

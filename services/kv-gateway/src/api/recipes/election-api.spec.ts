@@ -88,7 +88,7 @@ describe("ElectionApi", () => {
   });
 
   async function elect(lease: bigint): Promise<LeaderKey> {
-    const { leader } = await bench.answered(bench.campaign(lease));
+    const { leader } = await bench.awaitResponse(bench.campaign(lease));
     return leader!;
   }
 
@@ -98,20 +98,20 @@ describe("ElectionApi", () => {
     expect(saturatingNumber(first.rev ?? 0)).toBe(revision());
     const second = bench.campaign(2n);
     await bench.pass(1000);
-    expect(second.answer).toBeUndefined();
-    await bench.answered(bench.resign(first));
-    expect(textOf(second.answer!.leader!.key!)).toBe("e/2");
-    expect(saturatingNumber(second.answer!.header!.revision!)).toBe(3); // the revision of its key, as in etcd
-    const { kv } = await bench.answered(bench.leader());
+    expect(second.response).toBeUndefined();
+    await bench.awaitResponse(bench.resign(first));
+    expect(textOf(second.response!.leader!.key!)).toBe("e/2");
+    expect(saturatingNumber(second.response!.header!.revision!)).toBe(3); // the revision of its key, as in etcd
+    const { kv } = await bench.awaitResponse(bench.leader());
     expect([kv!.key, kv!.value].map((part) => textOf(part!))).toEqual(["e/2", "v2"]);
   });
 
   it("overwrites the value of a lease that campaigns again", async () => {
     await elect(1n);
-    await bench.answered(bench.campaign(1n, "other"));
+    await bench.awaitResponse(bench.campaign(1n, "other"));
     expect(await bench.keys()).toEqual(["e/1=other"]);
     const before = revision();
-    await bench.answered(bench.campaign(1n, "other"));
+    await bench.awaitResponse(bench.campaign(1n, "other"));
     expect(revision()).toBe(before);
   });
 
@@ -134,7 +134,7 @@ describe("ElectionApi", () => {
 
   it("lets only the leader proclaim", async () => {
     const leader = await elect(1n);
-    await bench.answered(bench.proclaim(leader, "ready"));
+    await bench.awaitResponse(bench.proclaim(leader, "ready"));
     expect(await bench.keys()).toEqual(["e/1=ready"]);
     const stranger = bench.proclaim({ ...leader, rev: 1 }, "wrong");
     const unnamed = bench.proclaim(null, "wrong");
@@ -150,7 +150,7 @@ describe("ElectionApi", () => {
 
   it("grants a lease for a value that is proclaimed without one", async () => {
     const leader = await elect(1n);
-    await bench.answered(bench.proclaim({ ...leader, lease: 0 }, "ready"));
+    await bench.awaitResponse(bench.proclaim({ ...leader, lease: 0 }, "ready"));
     await bench.revoke(1n);
     expect(await bench.keys()).toEqual(["e/1=ready"]);
     await bench.revoke(DRAWN_LEASE);
@@ -159,7 +159,7 @@ describe("ElectionApi", () => {
 
   it("ignores a resignation of a candidate that doesn't lead", async () => {
     const leader = await elect(1n);
-    await bench.answered(bench.resign({ ...leader, rev: 1 }));
+    await bench.awaitResponse(bench.resign({ ...leader, rev: 1 }));
     expect(await bench.keys()).toEqual(["e/1=v1"]);
     const unnamed = bench.resign(null);
     await bench.pass();
@@ -178,11 +178,11 @@ describe("ElectionApi", () => {
       expect(await bench.received(observed)).toEqual([]);
       const first = await elect(1n);
       expect(await bench.received(observed)).toEqual([`e/1=v1@${revision()}`]);
-      await bench.answered(bench.proclaim(first, "ready"));
+      await bench.awaitResponse(bench.proclaim(first, "ready"));
       expect(await bench.received(observed)).toEqual([`e/1=ready@${revision()}`]);
       bench.campaign(2n);
       expect(await bench.received(observed)).toEqual([]);
-      await bench.answered(bench.resign(first));
+      await bench.awaitResponse(bench.resign(first));
       expect(await bench.received(observed)).toEqual([`e/2=v2@${revision()}`]);
       await bench.delete("e/2");
       expect(await bench.received(observed)).toEqual([]);
@@ -204,11 +204,11 @@ describe("ElectionApi", () => {
       await bench.received(observed);
       bench.parts.network.crash("fanout1");
       bench.startFanout(2);
-      await bench.answered(bench.proclaim(first, "ready"));
+      await bench.awaitResponse(bench.proclaim(first, "ready"));
       await bench.pass(3000);
       expect(await bench.received(observed)).toEqual([`e/1=ready@${revision()}`]);
       bench.parts.network.crash("fanout2");
-      await bench.answered(bench.resign(first));
+      await bench.awaitResponse(bench.resign(first));
       await elect(2n);
       bench.startFanout(3);
       bench.store.fanout!.hub.compacted(revision() as Revision);
@@ -221,9 +221,9 @@ describe("ElectionApi", () => {
       const observed = bench.observe();
       observed.reads = false;
       expect(await bench.received(observed)).toHaveLength(1);
-      await bench.answered(bench.proclaim(first, "ready"));
+      await bench.awaitResponse(bench.proclaim(first, "ready"));
       bench.campaign(2n);
-      await bench.answered(bench.resign(first));
+      await bench.awaitResponse(bench.resign(first));
       await bench.pass(1000);
       const unread = await bench.received(observed);
       expect(unread.length).toBeLessThanOrEqual(1);
@@ -241,7 +241,7 @@ describe("ElectionApi", () => {
       observed.reads = false;
       expect(await bench.received(observed)).toHaveLength(1);
       bench.campaign(2n);
-      await bench.answered(bench.resign(first));
+      await bench.awaitResponse(bench.resign(first));
       await bench.pass(1000);
       expect(await bench.received(observed)).toEqual([]);
       observed.call.drained();

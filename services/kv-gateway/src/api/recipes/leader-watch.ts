@@ -45,8 +45,8 @@ export class LeaderWatch {
       (this.#refusal ??= watchable?.refusalOfOpen(range));
     this.#stream = watch.open(
       {
-        write: (answer) => this.#receive(answer),
-        writeShared: (shared) => shared.sendWhole((answer) => this.#receive(answer)),
+        write: (response) => this.#receive(response),
+        writeShared: (shared) => shared.sendWhole((response) => this.#receive(response)),
         fail: failed,
       },
       requireLeader,

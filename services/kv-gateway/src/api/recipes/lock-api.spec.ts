@@ -18,8 +18,8 @@ class Bench extends RecipeBench {
   }
 }
 
-function keyOf({ answer, failure }: Asked<v3lockpb.LockResponse>): string | undefined {
-  return answer === undefined ? failure : textOf(answer.key);
+function keyOf({ response, failure }: Asked<v3lockpb.LockResponse>): string | undefined {
+  return response === undefined ? failure : textOf(response.key);
 }
 
 describe("LockApi", () => {
@@ -32,34 +32,34 @@ describe("LockApi", () => {
 
   it("gives a free lock at once, with a key that has the lease in hexadecimal", async () => {
     await bench.grant(0xabcn);
-    const { key, header } = await bench.answered(bench.lock(0xabcn));
+    const { key, header } = await bench.awaitResponse(bench.lock(0xabcn));
     expect(textOf(key)).toBe("m/abc");
     expect(saturatingNumber(header?.revision ?? 0)).toBe(bench.store.revision);
     expect(await bench.keys()).toEqual(["m/abc"]);
   });
 
   it("gives the lock again to the lease that holds it", async () => {
-    await bench.answered(bench.lock(1n));
+    await bench.awaitResponse(bench.lock(1n));
     const { revision } = bench.store;
-    await bench.answered(bench.lock(1n));
+    await bench.awaitResponse(bench.lock(1n));
     expect(bench.store.revision).toBe(revision);
   });
 
   it("lets others wait in order", async () => {
-    await bench.answered(bench.lock(1n));
+    await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
     await bench.pass();
     const third = bench.lock(3n);
     await bench.pass(5000);
     expect([keyOf(second), keyOf(third)]).toEqual([undefined, undefined]);
-    await bench.answered(bench.unlock("m/1"));
+    await bench.awaitResponse(bench.unlock("m/1"));
     expect([keyOf(second), keyOf(third)]).toEqual(["m/2", undefined]);
-    await bench.answered(bench.unlock("m/2"));
+    await bench.awaitResponse(bench.unlock("m/2"));
     expect(keyOf(third)).toBe("m/3");
   });
 
   it("sends no requests while it waits", async () => {
-    await bench.answered(bench.lock(1n));
+    await bench.awaitResponse(bench.lock(1n));
     bench.lock(2n);
     await bench.pass(100);
     const asked = bench.parts.nodes.map(({ reads, proposals }) => reads.length + proposals.length);
@@ -68,7 +68,7 @@ describe("LockApi", () => {
   });
 
   it("reports an expired session as soon as a waiting key is deleted", async () => {
-    await bench.answered(bench.lock(1n));
+    await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
     await bench.pass();
     await bench.revoke(2n);
@@ -76,7 +76,7 @@ describe("LockApi", () => {
   });
 
   it("doesn't give the lock to a lease that ended together with the owner's", async () => {
-    await bench.answered(bench.lock(1n));
+    await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
     await bench.pass();
     bench.store.hold();
@@ -94,12 +94,12 @@ describe("LockApi", () => {
   };
 
   it("misses no deletion between its write and its watch", async () => {
-    await bench.answered(bench.lock(1n));
+    await bench.awaitResponse(bench.lock(1n));
     for (const node of bench.parts.nodes) {
       node.propose = ({ commands }) => {
-        const answer = bench.store.propose(commands);
+        const response = bench.store.propose(commands);
         deleteAtOnce("m/1");
-        return answer;
+        return response;
       };
     }
     const second = bench.lock(2n);
@@ -108,16 +108,16 @@ describe("LockApi", () => {
   });
 
   it("misses no deletion between its read and its watch", async () => {
-    await bench.answered(bench.lock(1n));
+    await bench.awaitResponse(bench.lock(1n));
     bench.lock(2n);
     await bench.pass();
     const third = bench.lock(3n);
     await bench.pass();
     for (const node of bench.parts.nodes) {
       node.read = ({ reads }) => {
-        const answer = bench.store.read(reads);
+        const response = bench.store.read(reads);
         if (reads.some(({ kind }) => kind === "txn")) deleteAtOnce("m/1");
-        return answer;
+        return response;
       };
     }
     deleteAtOnce("m/2");
@@ -126,18 +126,18 @@ describe("LockApi", () => {
   });
 
   it("reads once for a turn at the lock, after the key before its own was deleted", async () => {
-    await bench.answered(bench.lock(1n));
+    await bench.awaitResponse(bench.lock(1n));
     const read = jest.spyOn(bench.store, "read");
     const txns = (): number => read.mock.calls.flat(2).filter(({ kind }) => kind === "txn").length;
     const second = bench.lock(2n);
     await bench.pass();
     expect(txns()).toBe(0);
-    await bench.answered(bench.unlock("m/1"));
+    await bench.awaitResponse(bench.unlock("m/1"));
     expect([keyOf(second), txns()]).toEqual(["m/2", 1]);
   });
 
   it("deletes the key of a caller that leaves, and wakes the next one", async () => {
-    await bench.answered(bench.lock(1n));
+    await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
     await bench.pass();
     const third = bench.lock(3n);
@@ -145,7 +145,7 @@ describe("LockApi", () => {
     second.abandon();
     await bench.pass();
     expect(await bench.keys()).toEqual(["m/1", "m/3"]);
-    await bench.answered(bench.unlock("m/1"));
+    await bench.awaitResponse(bench.unlock("m/1"));
     expect([keyOf(second), keyOf(third)]).toEqual([undefined, "m/3"]);
     expect(bench.parts.gateway.idle).toBe(true);
   });
@@ -158,14 +158,14 @@ describe("LockApi", () => {
   });
 
   it("keeps a lock whose owner requests it again and leaves", async () => {
-    await bench.answered(bench.lock(1n));
+    await bench.awaitResponse(bench.lock(1n));
     bench.lock(1n).abandon();
     await bench.pass();
     expect(await bench.keys()).toEqual(["m/1"]);
   });
 
   it("deletes the key at the caller's deadline, and reports the deadline", async () => {
-    await bench.answered(bench.lock(1n));
+    await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n, { timeoutMs: 500 });
     await bench.pass(490);
     expect(keyOf(second)).toBeUndefined();
@@ -175,7 +175,7 @@ describe("LockApi", () => {
   });
 
   it("deletes the key even if the cluster doesn't answer for a long time", async () => {
-    await bench.answered(bench.lock(1n));
+    await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
     await bench.pass();
     const { propose } = bench.parts.nodes[0];
@@ -190,24 +190,24 @@ describe("LockApi", () => {
   });
 
   it("continues to wait when the fan-out and the leader change", async () => {
-    await bench.answered(bench.lock(1n));
+    await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
     await bench.pass();
     bench.parts.network.crash("fanout1");
     bench.startFanout(2); // it has no past events
     bench.parts.nodes[0].propose = () => refuse("not-leader", 6, bench.parts.nodes[1].options.member);
     for (const node of bench.parts.nodes) node.follows(bench.parts.nodes[1].options.member, 6);
-    await bench.answered(bench.unlock("m/1"));
+    await bench.awaitResponse(bench.unlock("m/1"));
     await bench.pass(5000);
     expect(keyOf(second)).toBe("m/2");
   });
 
   it("reads the keys again after a compaction", async () => {
-    await bench.answered(bench.lock(1n));
+    await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
     await bench.pass();
     bench.parts.network.crash("fanout1");
-    await bench.answered(bench.unlock("m/1"));
+    await bench.awaitResponse(bench.unlock("m/1"));
     bench.lock(3n);
     await bench.pass();
     bench.startFanout(2);
@@ -230,7 +230,7 @@ describe("LockApi", () => {
     await bench.pass();
     expect(keyOf(unknown)).toBe("2 etcdserver: requested lease not found");
     expect(nothing.failure).toBe("2 etcdserver: key is not provided");
-    await bench.answered(bench.unlock("no such key"));
+    await bench.awaitResponse(bench.unlock("no such key"));
   });
 
   it("refuses an invalid request, and one that requires a leader when there is none", () => {
@@ -243,7 +243,7 @@ describe("LockApi", () => {
   });
 
   it("ends with the gateway, after its key was deleted", async () => {
-    await bench.answered(bench.lock(1n));
+    await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
     await bench.pass();
     bench.parts.gateway.recipeCalls.stop();

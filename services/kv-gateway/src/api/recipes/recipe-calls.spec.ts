@@ -1,8 +1,8 @@
 import { VirtualTime } from "@quorate/base";
 import { v3lockpb } from "@quorate/protocol";
 import { NO_TRACER } from "@quorate/telemetry";
-import { AnswerBudget } from "../answer-budget";
-import { LargeAnswerDelivery } from "../large-answer-delivery";
+import { ResponseBudget } from "../answer-budget";
+import { LargeResponseDelivery } from "../large-answer-delivery";
 import { ApiCalls } from "../api-calls";
 import type { Abandonable } from "../../call/api-method";
 import { testGateway } from "../../../testing/test-gateway";
@@ -20,7 +20,7 @@ describe("RecipeCalls", () => {
         tracker: gateway.tracker,
         newest: { revision: 0 },
         tracer: NO_TRACER,
-        answers: new LargeAnswerDelivery(new AnswerBudget({ bytesMax: 1e6 }), Infinity),
+        largeResponses: new LargeResponseDelivery(new ResponseBudget({ bytesMax: 1e6 }), Infinity),
       },
     );
     const store = new RecipeStore({ kv: gateway.kv, lease: gateway.lease, clock: time });

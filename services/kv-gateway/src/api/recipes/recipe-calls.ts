@@ -2,7 +2,7 @@ import type { Clock } from "@quorate/base";
 import { DecodeError, decodeMessage } from "@quorate/protocol";
 import type { ApiCalls } from "../api-calls";
 import {
-  type AnswerCallback,
+  type ResponseCallback,
   type Abandonable,
   type ApiMethod,
   type CallContext,
@@ -21,7 +21,7 @@ const CALLERS_PER_ENTRY_MAX = 16;
 /** A running call, and the callers that get its response, oldest first. */
 interface RunningCall {
   readonly call: AbortController;
-  readonly callers: AnswerCallback[];
+  readonly callers: ResponseCallback[];
 }
 
 interface MessageType<Request> {

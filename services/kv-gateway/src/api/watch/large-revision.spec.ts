@@ -4,7 +4,7 @@ import { etcdserverpb, mvccpb } from "@quorate/protocol";
 import type { HistoryChunk, HistoryQuery, WatchEvent } from "@quorate/watch";
 import { ScriptedFanout } from "../../../../../libs/client/testing/scripted-fanout";
 import type { RequestFailure } from "../../call/request-failure";
-import { AnswerJoiner } from "../../../testing/answer-joiner";
+import { ResponseJoiner } from "../../../testing/answer-joiner";
 import { testGateway } from "../../../testing/test-gateway";
 import type { WatchSink, WatchStream } from "./watch-stream";
 
@@ -25,7 +25,7 @@ class Client {
     private readonly bench: Bench,
     takesParts = false,
   ) {
-    const joiner = new AnswerJoiner();
+    const joiner = new ResponseJoiner();
     const write = (bytes: Uint8Array, followingBytes?: number): boolean => {
       const response = joiner.add(bytes, followingBytes);
       if (response !== undefined) this.responses.push(etcdserverpb.WatchResponse.decode(response));
@@ -233,7 +233,7 @@ describe("a revision that exceeds the memory", () => {
     const bench = new Bench();
     const client = new Client(bench, true).watch("a");
     jest.spyOn(bench.fanout.hub, "open").mockReturnValue();
-    bench.fanout.answersOpen = false;
+    bench.fanout.responsesOpen = false;
     bench.commit(...keys);
     bench.time.advance(3000);
     expect(client.stream.isUnserved).toBe(true);

@@ -2,15 +2,15 @@ import { pushAll } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { Share } from "@quorate/protocol";
 import { watchEventsSize } from "@quorate/wire";
-import type { AnswerBudget, AnswerClaim, AnswerRefusal } from "../answer-budget";
-import { encodeEvents, HEAD_BYTES, type AnswerForm } from "./revision-answers";
+import type { ResponseBudget, MemoryReservation, ResponseRefusal } from "../answer-budget";
+import { encodeEvents, HEAD_BYTES, type ResponseFormat } from "./revision-answers";
 
 export interface LargeRevisionOptions {
   readonly revision: Revision;
   readonly share: Share;
-  readonly form: AnswerForm;
+  readonly form: ResponseFormat;
   /** The largest response that the client accepts, in bytes. */
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
 }
 
 /**
@@ -21,7 +21,7 @@ export interface LargeRevisionOptions {
 export class LargeRevision {
   /** The number of events that have arrived, and their size in a response. */
   readonly size = { events: 0, bytes: 0 };
-  readonly #reservation: AnswerClaim;
+  readonly #reservation: MemoryReservation;
   #parts: Uint8Array[] = [];
   #isReleased = false;
   /** True after the last part. */
@@ -29,7 +29,7 @@ export class LargeRevision {
 
   constructor(
     readonly options: LargeRevisionOptions,
-    private readonly budget: AnswerBudget,
+    private readonly budget: ResponseBudget,
   ) {
     this.#reservation = budget.open(options.share);
   }
@@ -47,8 +47,8 @@ export class LargeRevision {
   announce(events: readonly Uint8Array[]): string | undefined {
     this.size.events += events.length;
     this.size.bytes += watchEventsSize(events);
-    const { revision, form, answerBytesMax } = this.options;
-    const bytesMax = Math.min(answerBytesMax, form.kind === "whole" ? this.budget.bytesMax : Infinity);
+    const { revision, form, responseBytesMax } = this.options;
+    const bytesMax = Math.min(responseBytesMax, form.kind === "whole" ? this.budget.bytesMax : Infinity);
     if (form.kind === "fragments" || HEAD_BYTES + this.size.bytes <= bytesMax) return undefined;
     return (
       `quorate: revision ${revision} has more than ${bytesMax} bytes of changes for this watcher. Read the keys and watch ` +
@@ -63,13 +63,13 @@ export class LargeRevision {
    */
   add(
     events: readonly Uint8Array[],
-    added: (refusal: AnswerRefusal | undefined) => void,
+    added: (refusal: ResponseRefusal | undefined) => void,
     isLast = false,
   ): void {
     if (this.#isReleased) return added(undefined);
     const { form } = this.options;
     const parts = encodeEvents(events, form);
-    const onSettled = (refusal: AnswerRefusal | undefined): void => {
+    const onSettled = (refusal: ResponseRefusal | undefined): void => {
       if (refusal === undefined) pushAll(this.#parts, parts);
       else if (form.kind === "whole") return added(refusal);
       else this.release();

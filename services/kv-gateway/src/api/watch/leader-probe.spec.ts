@@ -12,7 +12,7 @@ class Bench {
   readonly time = new VirtualTime();
   readonly doubted: LeaderAt[] = [];
   readonly learned: LeaderReport[] = [];
-  readonly asked: { readonly at: number; readonly answer: (status: NodeStatus | undefined) => void }[] = [];
+  readonly asked: { readonly at: number; readonly respond: (status: NodeStatus | undefined) => void }[] = [];
   readonly tracker = {
     leader: leaderAt(1n, 5),
     doubt: (suspect: LeaderAt) => void this.doubted.push(suspect),
@@ -25,8 +25,8 @@ class Bench {
       clock: this.time,
       tracker: this.tracker as unknown as LeaderTracker,
       queries: {
-        status: (_member: bigint, _timeoutMs: number, answer: (status: NodeStatus | undefined) => void) =>
-          void this.asked.push({ at: this.time.now(), answer }),
+        status: (_member: bigint, _timeoutMs: number, respond: (status: NodeStatus | undefined) => void) =>
+          void this.asked.push({ at: this.time.now(), respond }),
       } as unknown as NodeQueries,
     });
   }
@@ -38,7 +38,7 @@ describe("LeaderProbe", () => {
     bench.probe.acquire();
     bench.time.advance(1500);
     bench.tracker.leader = leaderAt(2n, 6);
-    bench.asked[0]!.answer(undefined);
+    bench.asked[0]!.respond(undefined);
     expect(bench.doubted).toEqual([leaderAt(1n, 5)]);
   });
 
@@ -47,7 +47,7 @@ describe("LeaderProbe", () => {
     bench.probe.acquire();
     for (let times = 0; times < 3; times += 1) {
       bench.time.advance(1900);
-      bench.asked.at(-1)!.answer({ memberId: 1n, term: 5, leader: 1n } as unknown as NodeStatus);
+      bench.asked.at(-1)!.respond({ memberId: 1n, term: 5, leader: 1n } as unknown as NodeStatus);
     }
     expect(bench.asked.map(({ at }) => at)).toEqual([1000, 2000, 3000, 4000, 5000]);
     expect(bench.learned.at(-1)).toEqual({ sender: 1n, term: 5, leader: 1n });

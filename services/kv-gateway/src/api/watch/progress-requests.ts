@@ -29,7 +29,7 @@ export class ProgressRequests {
   }
 
   /** Handles a progress response of the fan-out. Returns true if it is new enough to be sent to the client. */
-  answered(revision: number): boolean {
+  onResponse(revision: number): boolean {
     const isNewEnough = (this.#revisions[0] ?? 0) <= revision;
     this.#revisions = this.#revisions.filter((needed) => needed > revision);
     this.#retryTimer?.cancel();

@@ -1,33 +1,33 @@
 import { encodeWatchEvents } from "@quorate/wire";
 
 /** An encoded response, or a part of one that `followingBytes` complete. */
-export interface AnswerPart {
+export interface WatchResponsePart {
   /** The bytes that precede `response`. The two are joined only when they are written, or a revision would be in memory twice. */
   readonly head?: Uint8Array;
-  readonly answer: Uint8Array;
+  readonly response: Uint8Array;
   readonly followingBytes?: number;
 }
 
 /** How a client accepts the events of one revision. */
-export type AnswerForm =
+export type ResponseFormat =
   /** Several responses, each below this size. */
   | { readonly kind: "fragments"; readonly bytesMax: number }
   /** One response, which is written in parts or all at once. */
   | { readonly kind: "parts" | "whole" };
 
 /** Encodes events without the other fields of their response. Returns one array for each fragment, or one for all events. */
-export function encodeEvents(events: readonly Uint8Array[], form: AnswerForm): Uint8Array[] {
+export function encodeEvents(events: readonly Uint8Array[], form: ResponseFormat): Uint8Array[] {
   const runs = form.kind === "fragments" ? fragmentsOf(events, form.bytesMax) : [events];
   return runs.map(encodeWatchEvents).filter(({ length }) => length > 0);
 }
 
 /** Builds the responses for one revision by putting the header fields before its encoded events. gRPC sends the length of a response first, so the size of the events must be known. */
-export class RevisionAnswers {
+export class RevisionResponseBuilder {
   #missingBytes: number;
 
   /** @param encodeHead Encodes a response without events. */
   constructor(
-    readonly form: AnswerForm,
+    readonly form: ResponseFormat,
     private readonly bytes: number,
     private readonly headOf: (fragment: boolean) => Uint8Array,
   ) {
@@ -44,15 +44,15 @@ export class RevisionAnswers {
    *
    * @param encoded The next results of {@link encodeEvents}. For the format "whole": all of them.
    */
-  partsOf(encoded: readonly Uint8Array[]): AnswerPart[] {
+  partsOf(encoded: readonly Uint8Array[]): WatchResponsePart[] {
     const { form, headOf: encodeHead } = this;
-    if (form.kind === "whole") return [{ answer: Buffer.concat([encodeHead(false), ...encoded]) }];
-    return encoded.flatMap((events): AnswerPart[] => {
+    if (form.kind === "whole") return [{ response: Buffer.concat([encodeHead(false), ...encoded]) }];
+    return encoded.flatMap((events): WatchResponsePart[] => {
       const isFirst = this.#missingBytes === this.bytes;
       this.#missingBytes -= events.length;
-      if (form.kind === "fragments") return [{ head: encodeHead(this.#missingBytes > 0), answer: events }];
-      const part = { answer: events, followingBytes: this.#missingBytes };
-      return isFirst ? [{ answer: encodeHead(false), followingBytes: this.bytes }, part] : [part];
+      if (form.kind === "fragments") return [{ head: encodeHead(this.#missingBytes > 0), response: events }];
+      const part = { response: events, followingBytes: this.#missingBytes };
+      return isFirst ? [{ response: encodeHead(false), followingBytes: this.bytes }, part] : [part];
     });
   }
 }

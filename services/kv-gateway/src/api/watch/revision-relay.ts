@@ -2,14 +2,14 @@ import { Deque } from "@quorate/base";
 import type { WatchConnection } from "@quorate/client/internal";
 import type { Revision } from "@quorate/mvcc";
 import type { WatcherSpec, WatchItem } from "@quorate/watch";
-import { encodeEvents, type AnswerPart, type RevisionAnswers } from "./revision-answers";
+import { encodeEvents, type WatchResponsePart, type RevisionResponseBuilder } from "./revision-answers";
 
 export interface RevisionRelayOptions {
   readonly spec: WatcherSpec;
   readonly revision: Revision;
   /** The number of events that the first read found for this watcher. */
   readonly events: number;
-  readonly answers: RevisionAnswers;
+  readonly builder: RevisionResponseBuilder;
 }
 
 export interface RevisionRelayDependencies {
@@ -28,7 +28,7 @@ export interface RevisionRelayDependencies {
 export class RevisionRelay {
   readonly #connection: WatchConnection;
   /** The response parts to write. Those of each delivery are followed by its number, so that it can be acknowledged. */
-  readonly #waiting = new Deque<AnswerPart | number>();
+  readonly #waiting = new Deque<WatchResponsePart | number>();
   #missingEvents: number;
 
   constructor(
@@ -51,7 +51,7 @@ export class RevisionRelay {
   }
 
   /** Takes the next part to write. `undefined`: none has arrived. */
-  next(): AnswerPart | undefined {
+  next(): WatchResponsePart | undefined {
     let next = this.#waiting.shift();
     for (; typeof next === "number"; next = this.#waiting.shift()) this.#connection.consumed(next);
     return next;
@@ -78,7 +78,7 @@ export class RevisionRelay {
 
   /** Queues the parts for these events. Returns false if the events differ in size from those of the first read. */
   #queueEvents(arrived: readonly Uint8Array[]): boolean {
-    const { answers: builder } = this.options;
+    const { builder } = this.options;
     // A fan-out that has the revision in memory may send later revisions with it.
     const events = arrived.slice(0, this.#missingEvents);
     this.#missingEvents -= events.length;

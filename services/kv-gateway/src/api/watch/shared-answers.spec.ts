@@ -1,12 +1,12 @@
 import { etcdserverpb } from "@quorate/protocol";
-import { sharedAnswer } from "./shared-answers";
+import { encodeSharedResponse } from "./shared-answers";
 
 it("encodes the response for one list of events once, unless its header differs", () => {
   const origin = { clusterId: 1n, memberId: 2n, term: 3, authVersion: 0 };
   const events = [new Uint8Array(0)];
-  expect(sharedAnswer(origin, 7, events)).toBe(sharedAnswer({ ...origin }, 7, events));
-  const headerOf = (...given: Parameters<typeof sharedAnswer>): string => {
-    const { header } = etcdserverpb.WatchResponse.decode(sharedAnswer(...given));
+  expect(encodeSharedResponse(origin, 7, events)).toBe(encodeSharedResponse({ ...origin }, 7, events));
+  const headerOf = (...given: Parameters<typeof encodeSharedResponse>): string => {
+    const { header } = etcdserverpb.WatchResponse.decode(encodeSharedResponse(...given));
     return `${header?.memberId} ${header?.revision} ${header?.raftTerm}`;
   };
   expect([

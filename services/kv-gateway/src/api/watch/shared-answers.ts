@@ -14,7 +14,7 @@ interface CachedResponse {
 const RESPONSE_CACHE = new WeakMap<readonly Uint8Array[], CachedResponse>();
 
 /** Encodes a response without its watch id, once for all streams that get the same events. */
-export function sharedAnswer(
+export function encodeSharedResponse(
   origin: WatchOrigin,
   revision: number,
   events: readonly Uint8Array[],

@@ -5,10 +5,10 @@ import { shareOfSender, type Share } from "@quorate/protocol";
 import type { WatcherQuotas } from "@quorate/tokens";
 import { InstanceChoice, type Transport } from "@quorate/transport";
 import type { StreamId } from "@quorate/watch";
-import type { AnswerAs, Subjects } from "@quorate/wire";
+import type { RespondAs, Subjects } from "@quorate/wire";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { NodeQueries } from "../../routing/node-queries";
-import { AnswerBudget } from "../answer-budget";
+import { ResponseBudget } from "../answer-budget";
 import type { WatchableRanges } from "../../call/api-method";
 import { definite } from "../../call/request-failure";
 import { NO_FANOUT, UnservedStreams, WatchProbe } from "./watch-health";
@@ -47,7 +47,7 @@ export interface WatchApiDependencies {
   readonly tracker: LeaderTracker;
   readonly queries: NodeQueries;
   /** Returns the member id to put into response headers. */
-  readonly answerAs: () => AnswerAs;
+  readonly answerAs: () => RespondAs;
   readonly newest: WatchStreamDependencies["newest"];
   readonly quotas?: Pick<WatcherQuotas, "isOn" | "claim">;
   readonly clientMemory?: ClientMemory | undefined;
@@ -58,7 +58,7 @@ const HEARTBEAT_MS = 1000;
 const ALIGNED_HEARTBEATS = { gridMs: 500, streamsMax: 200 };
 const FANOUT_TIMEOUT_MS = 1000;
 /** Half the longest string of the JavaScript engine, because a response may be converted to JSON. */
-const WATCH_ANSWER_BYTES_MAX = 256 * 1024 * 1024;
+const WATCH_RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 const SHARED_WINDOW_BYTES_MIN = 16 * 1024;
 /** For this long after a fan-out was found to be cut off, the local fan-out isn't preferred, because it may be that one. */
 const AVOID_LOCAL_FANOUT_MS = 10_000;
@@ -71,7 +71,7 @@ export class WatchApi {
   readonly #unserved: UnservedStreams<WatchStream>;
   readonly #streams = new Set<WatchStream>();
   readonly #leaderProbe: LeaderProbe;
-  readonly #responseBudget: AnswerBudget;
+  readonly #responseBudget: ResponseBudget;
   readonly #schedulers: WatchTurns;
   readonly #openRequests: Pick<Transport, "request">;
   readonly #queuedRequestMemory = { bytes: 0 };
@@ -115,7 +115,7 @@ export class WatchApi {
         ),
     });
     // A revision grows only as fast as its client reads, so the others must be able to pass it.
-    this.#responseBudget = new AnswerBudget({ bytesMax: options.largeAnswerBytesMax, behindPart: 1 });
+    this.#responseBudget = new ResponseBudget({ bytesMax: options.largeAnswerBytesMax, behindPart: 1 });
     this.#leaderProbe = new LeaderProbe(options.electionTimeoutMs, { clock, tracker, queries });
     tracker.onLoss(() => {
       for (const stream of [...this.#streams]) if (stream.requiresLeader) stream.fail(definite("no-leader"));
@@ -162,7 +162,7 @@ export class WatchApi {
    *
    * @param requireLeader Ends the stream if there is no leader now, or none for longer than a failover takes.
    * @param startSpan Set if the watchers of this stream may be traced.
-   * @param answerBytesMax The largest response that the caller accepts.
+   * @param responseBytesMax The largest response that the caller accepts.
    * @param watchable The ranges that the caller may watch. `undefined`: all.
    * @param flow The caller. Default: the gateway itself.
    */
@@ -170,7 +170,7 @@ export class WatchApi {
     sink: WatchSink,
     requireLeader: boolean,
     startSpan?: WatchStreamDependencies["startSpan"],
-    answerBytesMax = WATCH_ANSWER_BYTES_MAX,
+    responseBytesMax = WATCH_RESPONSE_BYTES_MAX,
     watchable?: WatchableRanges,
     flow = GATEWAY_FLOW,
   ): WatchStream | undefined {
@@ -188,7 +188,7 @@ export class WatchApi {
         progressNotifyMs: watchProgressNotifyMs * jitter,
         requiresLeader: requireLeader,
         fragmentBytes,
-        answerBytesMax,
+        responseBytesMax,
         watchersMax: watchStreamWatchersMax,
       },
       {
@@ -196,7 +196,7 @@ export class WatchApi {
         sink,
         answerAs: headerMemberId,
         newest: newestSeen,
-        answers: this.#responseBudget,
+        responseBudget: this.#responseBudget,
         turns: this.#schedulers,
         allWaiting: this.#queuedRequestMemory,
         memory: this.dependencies.clientMemory,

@@ -19,11 +19,11 @@ export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod 
       pauseOrResume();
       return false;
     };
-    const { requireLeader, answerBytesMax, watchable } = context;
+    const { requireLeader, responseBytesMax, watchable } = context;
     const stream = api.open(
       {
         takesParts: context.takesParts,
-        write: (answer, followingBytes) => pauseIfFull(sink.send(answer, followingBytes)),
+        write: (response, followingBytes) => pauseIfFull(sink.send(response, followingBytes)),
         writeShared: (shared) => pauseIfFull(sink.sendShared(shared)),
         fail: (failure) => sink.end(failure),
         busy: (busy) => {
@@ -35,7 +35,7 @@ export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod 
       },
       requireLeader,
       traces.watchers(context),
-      answerBytesMax,
+      responseBytesMax,
       watchable,
       shareOf(context),
     );

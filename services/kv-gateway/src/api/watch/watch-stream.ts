@@ -16,7 +16,7 @@ import {
   encodeBeforeEvent,
   encodeWatchId,
   encodeWatchResponse,
-  type AnswerAs,
+  type RespondAs,
   type WatchRequest,
   type WatchResponse,
 } from "@quorate/wire";
@@ -32,13 +32,13 @@ import {
   type RequestFailure,
 } from "../../call/request-failure";
 import type { CallTrace, WatchableRanges } from "../../call/api-method";
-import type { AnswerBudget } from "../answer-budget";
+import type { ResponseBudget } from "../answer-budget";
 import { LargeRevision } from "./large-revision";
 import { ProgressRequests } from "./progress-requests";
 import { RequestLine } from "./request-line";
-import { fragmentsOf, RevisionAnswers, type AnswerForm, type AnswerPart } from "./revision-answers";
+import { fragmentsOf, RevisionResponseBuilder, type ResponseFormat, type WatchResponsePart } from "./revision-answers";
 import { RevisionRelay } from "./revision-relay";
-import { sharedAnswer } from "./shared-answers";
+import { encodeSharedResponse } from "./shared-answers";
 import { inSequence, WaitingLine, type Wait } from "./waiting-line";
 import { costOfItems, untilTurn, type WatchTurns } from "./watch-turns";
 
@@ -47,7 +47,7 @@ export interface WatchSink {
   /** True if a response may be written in parts. */
   readonly takesParts?: boolean | undefined;
   /** Writes an encoded WatchResponse, like `StreamSink.send`. Returns false if the stream should wait for `drained`. */
-  write(answer: Uint8Array, followingBytes?: number): boolean;
+  write(response: Uint8Array, followingBytes?: number): boolean;
   /** Writes as many of the responses as the client's buffer takes. Returns false if the stream should wait for `drained`. */
   writeShared(shared: SharedMessages): boolean;
   /** Ends the stream. Nothing is written afterwards. */
@@ -65,7 +65,7 @@ export interface WatchStreamOptions {
   readonly requiresLeader: boolean;
   readonly fragmentBytes: number;
   /** The largest response that the client accepts, in bytes. */
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   /** The most watchers of a stream. More are refused, and the stream continues. */
   readonly watchersMax: number;
 }
@@ -74,10 +74,10 @@ export interface WatchStreamDependencies {
   readonly clock: Clock;
   readonly sink: WatchSink;
   /** Returns the member id to put into response headers. */
-  readonly answerAs: () => AnswerAs;
+  readonly answerAs: () => RespondAs;
   readonly newest: SeenRevision & { note(revision: number): void };
   /** Memory for revisions that come in parts. */
-  readonly answers: AnswerBudget;
+  readonly responseBudget: ResponseBudget;
   readonly turns: WatchTurns;
   readonly memory: ClientMemory | undefined;
   /** The memory of the waiting requests of all streams. */
@@ -130,7 +130,7 @@ type PendingCreate =
 
 /** An entry of the output queue: a response, or an action for when everything before it was written. */
 type Outgoing =
-  | AnswerPart
+  | WatchResponsePart
   | { readonly shared: SharedMessages }
   | { readonly consumed: number }
   | RevisionPart
@@ -602,7 +602,7 @@ export class WatchStream {
       watcher.reached = revision;
     }
     if (idBytes.length === 0) return;
-    const sharedBody = sharedAnswer(this.#origin, revision, events);
+    const sharedBody = encodeSharedResponse(this.#origin, revision, events);
     this.#outputQueue.push({ shared: new SharedMessages(idBytes, sharedBody) });
   }
 
@@ -614,11 +614,11 @@ export class WatchStream {
 
   #handlePart(watcher: ClientWatcher, part: EventsItem): void {
     const { watchId, number } = watcher;
-    const { answers: responseBudget } = this.dependencies;
-    const { answerBytesMax, share: flow } = this.options;
+    const { responseBudget } = this.dependencies;
+    const { responseBytesMax, share: flow } = this.options;
     if (watcher.large?.isComplete !== false) {
       const form = this.#responseFormat(watcher);
-      watcher.large = new LargeRevision({ revision: part.next, share: flow, form, answerBytesMax }, responseBudget);
+      watcher.large = new LargeRevision({ revision: part.next, share: flow, form, responseBytesMax }, responseBudget);
     }
     const { large } = watcher;
     const cancelReason = large.announce(part.events);
@@ -636,7 +636,7 @@ export class WatchStream {
     this.#outputQueue.push({ part, watcher, large });
   }
 
-  #responseFormat({ fragment }: ClientWatcher): AnswerForm {
+  #responseFormat({ fragment }: ClientWatcher): ResponseFormat {
     if (fragment) return { kind: "fragments", bytesMax: this.options.fragmentBytes };
     return { kind: this.dependencies.sink.takesParts === true ? "parts" : "whole" };
   }
@@ -664,7 +664,7 @@ export class WatchStream {
   /** Puts the responses of a complete revision before everything else in the queue. */
   #queueCompleteRevision({ part: { revision }, watcher: { watchId, spec }, large }: RevisionPart): void {
     const laterEntries = this.#outputQueue.drain();
-    const builder = new RevisionAnswers(large.options.form, large.size.bytes, (fragment) =>
+    const builder = new RevisionResponseBuilder(large.options.form, large.size.bytes, (fragment) =>
       encodeWatchResponse({ origin: this.#origin, revision, watchId, fragment }),
     );
     if (large.mustBeReadAgain) this.#outputQueue.push({ relay: this.#relay(spec, large, builder) });
@@ -676,9 +676,9 @@ export class WatchStream {
     for (const entry of laterEntries) this.#outputQueue.push(entry);
   }
 
-  #relay(spec: WatcherSpec, { options, size }: LargeRevision, builder: RevisionAnswers): RevisionRelay {
+  #relay(spec: WatcherSpec, { options, size }: LargeRevision, builder: RevisionResponseBuilder): RevisionRelay {
     return new RevisionRelay(
-      { spec, revision: options.revision, events: size.events, answers: builder },
+      { spec, revision: options.revision, events: size.events, builder },
       {
         connect: this.dependencies.connect,
         arrived: () => this.#flush(),
@@ -699,7 +699,7 @@ export class WatchStream {
   #handleProgress(revision: Revision, numbers: readonly WatcherNumber[]): void {
     const hasBegun = ({ startRevision }: ClientWatcher): boolean => revision >= startRevision;
     if (numbers.length === 0) {
-      if (this.#progress?.answered(revision) === false) return;
+      if (this.#progress?.onResponse(revision) === false) return;
       if (
         ![...this.#byNumber.values()].every((watcher) => watcher.createdAt !== undefined && hasBegun(watcher))
       )
@@ -727,9 +727,9 @@ export class WatchStream {
     });
   }
 
-  #queueResponse(answer: Omit<WatchResponse, "origin">): void {
-    this.dependencies.newest.note(answer.revision);
-    this.#outputQueue.push({ answer: encodeWatchResponse({ origin: this.#origin, ...answer }) });
+  #queueResponse(response: Omit<WatchResponse, "origin">): void {
+    this.dependencies.newest.note(response.revision);
+    this.#outputQueue.push({ response: encodeWatchResponse({ origin: this.#origin, ...response }) });
   }
 
   /** Writes the output queue. An exception ends only this stream. */
@@ -765,12 +765,12 @@ export class WatchStream {
         this.#unwrittenRevisions.shift();
         this.#connection.consumed(next.consumed);
       } else if ("sent" in next) release(next);
-      else if ("answer" in next) this.#writePart(next);
+      else if ("response" in next) this.#writePart(next);
     }
   }
 
-  #writePart({ head, answer, followingBytes }: AnswerPart): void {
-    const bytes = head === undefined ? answer : Buffer.concat([head, answer]);
+  #writePart({ head, response, followingBytes }: WatchResponsePart): void {
+    const bytes = head === undefined ? response : Buffer.concat([head, response]);
     this.#isBlocked = !this.dependencies.sink.write(bytes, followingBytes);
   }
 }

@@ -5,7 +5,7 @@ import { connect } from "node:http2";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemClock } from "@quorate/base";
-import { answerText, ListenError, type HttpHandler } from "@quorate/http-server";
+import { sendPlainText, ListenError, type HttpHandler } from "@quorate/http-server";
 import { MetricRegistry, SILENT_LOGGER } from "@quorate/telemetry";
 import { testCertificate, testKey } from "@quorate/testing";
 import { CallMeters } from "../../middleware/metrics/call-meters";
@@ -17,7 +17,7 @@ const ANY_TLS_PORT = "https://127.0.0.1:0";
 const says =
   (text: string): HttpHandler =>
   (_request, response) =>
-    answerText(response, 200, text);
+    sendPlainText(response, 200, text);
 
 describe("ClientPorts", () => {
   const directory = mkdtempSync(join(tmpdir(), "quorate-ports-"));
@@ -76,13 +76,13 @@ describe("ClientPorts", () => {
   }
 
   /** @returns The status and text of a page over both versions of HTTP, and the gRPC status of a call. */
-  async function answersOf(url: string): Promise<readonly unknown[]> {
+  async function responsesOf(url: string): Promise<readonly unknown[]> {
     using client = new VersionedClient("HTTP/2", url);
     using older = new VersionedClient("HTTP/1.1", url);
     const pages = [await older.ask("GET", "/"), await client.ask("GET", "/")];
     const call = client.start("POST", "/etcdserverpb.KV/Put", { "content-type": "application/grpc" });
     call.body.end(new Uint8Array(5));
-    const { headers, body } = await call.answered();
+    const { headers, body } = await call.response();
     const trailers = headers["grpc-status"] === undefined ? once(body, "trailers") : [headers];
     body.resume();
     const [{ "grpc-status": grpcStatus }] = (await trailers) as [Record<string, unknown>];
@@ -101,9 +101,9 @@ describe("ClientPorts", () => {
       using client = new VersionedClient(version, url);
       const call = client.start(method, "/etcdserverpb.KV/Put", headers);
       call.body.end(method === "POST" ? new Uint8Array(5) : undefined);
-      const answer = await call.answered();
-      answer.body.resume();
-      return answer.status;
+      const response = await call.response();
+      response.body.resume();
+      return response.status;
     };
     for (const url of [...urls.client, ...urls.page, ...urls.metrics])
       for (const [origin, status] of [
@@ -148,16 +148,16 @@ describe("ClientPorts", () => {
     "serves everything at %s, until HTTP has an address of its own",
     async (url) => {
       const [shared] = (await listen({ listenClientUrls: [url] })).urls.client;
-      expect(await answersOf(shared!)).toEqual(["200 api", "200 api", 0]);
+      expect(await responsesOf(shared!)).toEqual(["200 api", "200 api", 0]);
       const ports = await listen({
         listenClientUrls: [url],
         listenClientHttpUrls: [url],
         listenMetricsUrls: [url],
       });
       const refused = "415 This address serves only gRPC. JSON and pages have an address of their own.\n";
-      expect(await answersOf(ports.urls.client[0]!)).toEqual([refused, refused, 0]);
-      expect(await answersOf(ports.urls.http[0]!)).toEqual(["200 api", "200 api", 12]);
-      expect(await answersOf(ports.urls.metrics[0]!)).toEqual(["200 pages", "200 pages", 12]);
+      expect(await responsesOf(ports.urls.client[0]!)).toEqual([refused, refused, 0]);
+      expect(await responsesOf(ports.urls.http[0]!)).toEqual(["200 api", "200 api", 12]);
+      expect(await responsesOf(ports.urls.metrics[0]!)).toEqual(["200 pages", "200 pages", 12]);
     },
   );
 
@@ -165,7 +165,7 @@ describe("ClientPorts", () => {
     const { client: clientUrls } = (await listen({ listenClientUrls: [ANY_PORT, ANY_TLS_PORT] })).urls;
     const ports = clientUrls.map((url) => new URL(url).port);
     expect(ports[0]).toBe(ports[1]);
-    for (const url of clientUrls) expect(await answersOf(url)).toEqual(["200 api", "200 api", 0]);
+    for (const url of clientUrls) expect(await responsesOf(url)).toEqual(["200 api", "200 api", 0]);
   });
 
   it("serves at a unix socket", async () => {

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import {
-  answerText,
+  sendPlainText,
   HttpAccess,
   type AccessOptions,
   type ConnectionHandler,
@@ -65,7 +65,7 @@ const NO_METHODS: ClientPortsDependencies["methods"] = { unary: {}, streams: {} 
 const METRICS_CONNECTIONS_MAX = 1000;
 
 const refuseHttp: HttpHandler = (_request, response) =>
-  answerText(response, 415, "This address serves only gRPC. JSON and pages have an address of their own.\n");
+  sendPlainText(response, 415, "This address serves only gRPC. JSON and pages have an address of their own.\n");
 
 /** The listeners and servers for all addresses at which a gateway serves etcd's clients. */
 export class ClientPorts {

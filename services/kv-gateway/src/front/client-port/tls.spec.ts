@@ -98,9 +98,9 @@ describe("a client port with TLS", () => {
     const plain = connectPlain({ host: "127.0.0.1", port: port.port });
     clients.push(plain);
     plain.write("GET / HTTP/1.1\r\n\r\n");
-    const [answer] = (await once(plain, "data")) as [Buffer];
-    expect(answer.toString()).toContain("400 Bad Request");
-    expect(answer.toString()).toContain("Client sent an HTTP request to an HTTPS server.");
+    const [response] = (await once(plain, "data")) as [Buffer];
+    expect(response.toString()).toContain("400 Bad Request");
+    expect(response.toString()).toContain("Client sent an HTTP request to an HTTPS server.");
     expect(taken).toEqual([]);
   });
 

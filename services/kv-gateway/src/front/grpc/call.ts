@@ -250,5 +250,5 @@ export function contextOf(headers: IncomingHttpHeaders): CallContext | string {
 
   // Some clients send it twice, and Node joins the two. etcd takes the first one.
   const token = tokenOf(firstValue(headers["token"])?.split(",")[0] ?? headers.authorization);
-  return { timeoutMs, requireLeader, answerBytesMax: SEND_BYTES_MAX, traceparent, token };
+  return { timeoutMs, requireLeader, responseBytesMax: SEND_BYTES_MAX, traceparent, token };
 }

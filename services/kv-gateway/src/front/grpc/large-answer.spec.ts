@@ -9,7 +9,7 @@ import { framed } from "@quorate/grpc";
 import type { GrpcServer } from "./server";
 
 const PATH = "/etcdserverpb.KV/Range";
-const ANSWER_BYTES = 3_000_000;
+const RESPONSE_BYTES = 3_000_000;
 
 describe("a large response in lent memory", () => {
   let server: GrpcServer;
@@ -22,7 +22,7 @@ describe("a large response in lent memory", () => {
     server = grpcServer({
       unary: {
         [PATH.slice(1)]: (_bytes, _context, done) => {
-          const bytes = new Uint8Array(ANSWER_BYTES).fill(7);
+          const bytes = new Uint8Array(RESPONSE_BYTES).fill(7);
           isReturned = false;
           returned = new Promise((resolve) =>
             lendMemory(bytes, (memory) => {
@@ -58,8 +58,8 @@ describe("a large response in lent memory", () => {
     const stream = call();
     await once(stream, "response");
     expect(isReturned).toBe(false); // the client's window is smaller than the response
-    const answer = await buffer(stream);
-    expect(answer.equals(framed(new Uint8Array(ANSWER_BYTES).fill(7)))).toBe(true);
+    const response = await buffer(stream);
+    expect(response.equals(framed(new Uint8Array(RESPONSE_BYTES).fill(7)))).toBe(true);
     await returned;
   });
 

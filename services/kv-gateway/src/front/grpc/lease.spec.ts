@@ -62,15 +62,15 @@ describe("LeaseKeepAlive over gRPC", () => {
   }
 
   /** Returns the responses until the stream ends, and its error if there is one. */
-  function ended(stream: KeepAliveStream): Promise<{ answers: number[][]; error: ServiceError | undefined }> {
-    const answers: number[][] = [];
+  function ended(stream: KeepAliveStream): Promise<{ responses: number[][]; error: ServiceError | undefined }> {
+    const responses: number[][] = [];
     stream.on("data", (bytes: Uint8Array) => {
       const { ID, TTL } = LeaseKeepAliveResponse.decode(bytes);
-      answers.push([Number(ID), Number(TTL)]);
+      responses.push([Number(ID), Number(TTL)]);
     });
     return new Promise((resolve) => {
-      stream.on("error", (error) => resolve({ answers, error: error as ServiceError }));
-      stream.on("end", () => resolve({ answers, error: undefined }));
+      stream.on("error", (error) => resolve({ responses, error: error as ServiceError }));
+      stream.on("end", () => resolve({ responses, error: undefined }));
     });
   }
 
@@ -82,28 +82,28 @@ describe("LeaseKeepAlive over gRPC", () => {
     const ids = Array.from({ length: 300 }, (_, at) => at + 1);
     for (const id of ids) stream.write(request(id));
     stream.end();
-    expect(await done).toEqual({ answers: ids.map((id) => [id, id < 100 ? 9 : 0]), error: undefined });
+    expect(await done).toEqual({ responses: ids.map((id) => [id, id < 100 ? 9 : 0]), error: undefined });
   });
 
   it("ends a stream that requires a leader when none is known, at its start and later", async () => {
     const stream = open({ hasleader: "true" });
     const done = ended(stream);
-    const answered = new Promise<void>((resolve) => stream.once("data", () => resolve()));
+    const responded = new Promise<void>((resolve) => stream.once("data", () => resolve()));
     stream.write(request(1));
-    await answered;
+    await responded;
     for (const node of parts.nodes) node.follows(undefined, 6);
     expect((await done).error).toMatchObject({ code: 14, details: "etcdserver: no leader" });
-    const { answers, error } = await ended(open({ hasleader: "true" }));
-    expect(answers).toEqual([]);
+    const { responses, error } = await ended(open({ hasleader: "true" }));
+    expect(responses).toEqual([]);
     expect(error).toMatchObject({ code: 14, details: "etcdserver: no leader" });
   });
 
   it("ends open streams when the gateway stops", async () => {
     const stream = open();
     const done = ended(stream);
-    const answered = new Promise<void>((resolve) => stream.once("data", () => resolve()));
+    const responded = new Promise<void>((resolve) => stream.once("data", () => resolve()));
     stream.write(request(1));
-    await answered;
+    await responded;
     streams.stop();
     expect((await done).error).toMatchObject({ code: 14, details: "etcdserver: server stopped" });
   });

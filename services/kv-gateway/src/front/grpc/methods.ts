@@ -3,7 +3,7 @@ import { type Http2Stream, MessageWriter, framed, prefixOf } from "@quorate/grpc
 import type { Abandonable, ApiMethod, CallContext } from "../../call/api-method";
 import { definite } from "../../call/request-failure";
 import type { StreamMethod, StreamSink } from "../../call/stream-method";
-import type { AnswerParts } from "../../call/answer-parts";
+import type { PartFetcher } from "../../call/answer-parts";
 import { type GrpcCall, SEND_BYTES_MAX } from "./call";
 
 /** Runs one call of a method. */
@@ -14,7 +14,7 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
   return (call, stream, context) => {
     let request: Uint8Array | undefined;
     let pending: Abandonable | undefined;
-    let parts: AnswerParts | undefined;
+    let parts: PartFetcher | undefined;
     call.read({
       keepsMessage: true,
       receive: (message) => {
@@ -49,7 +49,7 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
 }
 
 /** Passes on the parts of a response as they come from a member, as fast as the client reads. */
-function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, parts: AnswerParts): void {
+function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, parts: PartFetcher): void {
   const headerCopy = new Uint8Array(header); // the header is valid only during the callback
   let begun = false;
   const next = (): void =>
@@ -88,10 +88,10 @@ export function streamGrpcMethod(method: StreamMethod, chunks: ChunkPool): GrpcM
     };
     const writer = new MessageWriter(stream, { chunks, drained });
     const sink: StreamSink = {
-      send: (answer, followingBytes) => {
+      send: (response, followingBytes) => {
         if (!call.isOpen) return true;
         call.begin();
-        return writer.write(answer, followingBytes);
+        return writer.write(response, followingBytes);
       },
       sendShared: (shared) => {
         if (!call.isOpen) return true;

@@ -105,9 +105,9 @@ describe("GrpcServer", () => {
     const large = new Client(`127.0.0.1:${port.port}`, credentials.createInsecure(), {
       "grpc.max_receive_message_length": -1,
     });
-    const answer = await call("/etcdserverpb.KV/DeleteRange", request, {}, 20_000, large);
+    const response = await call("/etcdserverpb.KV/DeleteRange", request, {}, 20_000, large);
     large.close();
-    const { header, deleted, prevKvs } = DeleteRangeResponse.decode(answer);
+    const { header, deleted, prevKvs } = DeleteRangeResponse.decode(response);
     expect([Number(header?.revision), Number(deleted)]).toEqual([9, 12]);
     expect(prevKvs.map(({ value }) => [value?.length, value?.[0], value?.at(-1)])).toEqual(
       prevKvs.map((_, at) => [1024 * 1024, at, at]),
@@ -117,9 +117,9 @@ describe("GrpcServer", () => {
   it("reports an unknown outcome if the large response to a write is lost", async () => {
     const [leader] = parts.nodes;
     leader.propose = () => {
-      const answer = largeDeletion(leader, 1);
-      leader.largeAnswers.clear();
-      return answer;
+      const response = largeDeletion(leader, 1);
+      leader.largeResponses.clear();
+      return response;
     };
     const request = DeleteRangeRequest.encode({ key: utf8("a"), prevKv: true }).finish();
     expect(await errorOf("/etcdserverpb.KV/DeleteRange", request)).toEqual({
@@ -290,8 +290,8 @@ describe("GrpcServer", () => {
       const known = new Promise<void>((resolve) => void gateway.tracker.onChange(resolve));
       nodes[at].leads(term);
       await known;
-      const answer = await call("/etcdserverpb.Cluster/MemberList", new Uint8Array(0));
-      expect(BigInt(String(MemberListResponse.decode(answer).header!.memberId))).toBe(BigInt(at + 1));
+      const response = await call("/etcdserverpb.Cluster/MemberList", new Uint8Array(0));
+      expect(BigInt(String(MemberListResponse.decode(response).header!.memberId))).toBe(BigInt(at + 1));
     }
   });
 
@@ -382,8 +382,8 @@ describe("GrpcServer", () => {
     const message = framed(put);
     message[0] = flag;
     stream.end(message);
-    const [answer] = (await once(stream, "response")) as [Record<string, unknown>];
-    expect(answer["grpc-status"]).toBe(status);
+    const [response] = (await once(stream, "response")) as [Record<string, unknown>];
+    expect(response["grpc-status"]).toBe(status);
     session.destroy();
   });
 

@@ -199,7 +199,7 @@ export class GrpcServer implements AsyncDisposable {
     method.run(call, stream, {
       timeoutMs: context.timeoutMs + DEADLINE_MARGIN_MS,
       requireLeader: context.requireLeader,
-      answerBytesMax: context.answerBytesMax,
+      responseBytesMax: context.responseBytesMax,
       traceparent: context.traceparent,
       token: context.token,
       certifiedName,

@@ -1,6 +1,6 @@
 import type { OutgoingHttpHeaders } from "node:http";
 import { utf8 } from "@quorate/base";
-import { answerJson, type HttpResponse } from "@quorate/http-server";
+import { sendJson, type HttpResponse } from "@quorate/http-server";
 import type { GrpcStatus } from "@quorate/grpc";
 
 /** The HTTP status for each gRPC code, by its number (grpc-gateway: runtime/errors.go). */
@@ -15,7 +15,7 @@ export function httpStatusOf({ code }: GrpcStatus): number {
 /**
  * Sends an error in the formats of all etcd versions: clients of 3.5 and earlier read `error`, later ones `message` and `code`.
  */
-export function answerError(
+export function sendError(
   response: HttpResponse,
   status: GrpcStatus,
   headers?: OutgoingHttpHeaders,
@@ -24,7 +24,7 @@ export function answerError(
   const { code, message, retryMs } = status;
   const body = { error: message, code, message, details: [] };
   const all = retryMs === undefined ? headers : { ...headers, "Retry-After": retryAfter(retryMs) };
-  answerJson(response, httpStatus, utf8(JSON.stringify(body)), all);
+  sendJson(response, httpStatus, utf8(JSON.stringify(body)), all);
 }
 
 /** Returns the value of a `Retry-After` header, which has whole seconds. */

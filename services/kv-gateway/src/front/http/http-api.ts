@@ -1,6 +1,6 @@
 import {
-  answer,
-  answerJson,
+  sendResponse,
+  sendJson,
   healthPage,
   pageHandler,
   probePages,
@@ -21,7 +21,7 @@ import { HealthChecks, type MemberLife } from "../../monitoring/health-checks";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
 import { GatewayMetrics } from "../../monitoring/gateway-metrics";
 import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION, ETCD_STORAGE_VERSION } from "../../version";
-import { NODE_ANSWER_MS } from "../../routing/node-queries";
+import { NODE_TIMEOUT_MS } from "../../routing/node-queries";
 import { apiHandler, rpcRoutes } from "./rpc-routes";
 
 export interface HttpApiOptions {
@@ -99,7 +99,7 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     alarms: (done) => {
       const member = gateway.directory.homeMember ?? gateway.tracker.leader?.member;
       if (member === undefined) return done([]);
-      gateway.queries.status(member, NODE_ANSWER_MS, (status) => {
+      gateway.queries.status(member, NODE_TIMEOUT_MS, (status) => {
         const active =
           status === undefined ? [] : alarmsOfCluster(status).map(({ type }) => ALARM_NAMES[type]);
         done(active, WITNESS_WARNINGS[status?.witness ?? ""]);
@@ -107,7 +107,7 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     },
   });
   const metrics = new GatewayMetrics(
-    { answerMs: NODE_ANSWER_MS },
+    { statusTimeoutMs: NODE_TIMEOUT_MS },
     gateway,
     registry,
     dependencies.namedMetrics,
@@ -151,7 +151,7 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
  */
 export function metricsPage(metrics: Pick<GatewayMetrics, "collect">, extraMetrics: () => string): HttpHandler {
   return (_request, response) =>
-    metrics.collect((text) => answer(response, 200, METRICS_CONTENT_TYPE, utf8(text + extraMetrics())));
+    metrics.collect((text) => sendResponse(response, 200, METRICS_CONTENT_TYPE, utf8(text + extraMetrics())));
 }
 
 const VERSIONS = utf8(
@@ -163,4 +163,4 @@ const VERSIONS = utf8(
 );
 
 /** `/version`: the etcd versions that clients may assume. Each part must be a plain integer, because Patroni parses them. */
-const versionPage: HttpHandler = (_request, response) => answerJson(response, 200, VERSIONS);
+const versionPage: HttpHandler = (_request, response) => sendJson(response, 200, VERSIONS);

@@ -64,9 +64,9 @@ describe.each([
     ["GET", "/v3/kv/range", 405, /"message":"Method Not Allowed"/],
     ["POST", "/version", 405, "Method Not Allowed\n"],
   ])("answers %s %s with %d", async (method, path, status, text) => {
-    const answer = await client.ask(method, path);
-    expect(answer).toMatchObject({ status, text: expect.stringMatching(text) as unknown });
-    expect(new Date(String(answer.headers["date"])).getTime()).toBeGreaterThan(0);
+    const response = await client.ask(method, path);
+    expect(response).toMatchObject({ status, text: expect.stringMatching(text) as unknown });
+    expect(new Date(String(response.headers["date"])).getTime()).toBeGreaterThan(0);
   });
 
   it("answers JSON, large and small, right and wrong", async () => {
@@ -91,7 +91,7 @@ describe.each([
     const fake = await streams.next();
     await fake.heard(1);
     fake.sink.send(created);
-    const { status, body } = await request.answered();
+    const { status, body } = await request.response();
     expect(status).toBe(200);
     const [line] = (await once(body, "data")) as [Buffer];
     expect(line.toString()).toBe('{"result":{"watch_id":"1","created":true}}\n');
@@ -109,7 +109,7 @@ describe.each([
     await fake.heard(2);
     fake.sink.send(created);
     fake.sink.end();
-    const { body } = await request.answered();
+    const { body } = await request.response();
     const lines: string[] = [];
     for await (const chunk of body) lines.push(String(chunk));
     expect(lines.join("")).toBe('{"result":{"watch_id":"1","created":true}}\n');
@@ -129,8 +129,8 @@ describe.each([
   it("passes gRPC calls to gRPC", async () => {
     const path = "/etcdserverpb.KV/Put";
     const body = framed(etcdserverpb.PutRequest.encode({ key: utf8("k") }).finish());
-    const answer = await client.ask("POST", path, body, { "content-type": "application/grpc+proto" });
-    expect([answer.status, answer.headers["content-type"]]).toEqual(
+    const response = await client.ask("POST", path, body, { "content-type": "application/grpc+proto" });
+    expect([response.status, response.headers["content-type"]]).toEqual(
       version === "HTTP/2" ? [200, "application/grpc"] : [404, "text/plain; charset=utf-8"],
     );
   });

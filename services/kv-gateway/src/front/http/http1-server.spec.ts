@@ -106,10 +106,10 @@ describe("Http1Server", () => {
     ],
     ["a whole URL", "GET http://a/version HTTP/1.1\r\nHost: x\r\n\r\n", /^HTTP\/1.1 200 OK/],
     ["an old client", "GET /version HTTP/1.0\r\n\r\n", /^HTTP\/1.1 200 OK[^]*Connection: close/],
-  ])("answers %s although the client has closed its side", async (_name, text, answer) => {
+  ])("answers %s although the client has closed its side", async (_name, text, response) => {
     const connection = api.connection();
     connection.socket.end(text);
-    expect(await connection.end()).toMatch(answer);
+    expect(await connection.end()).toMatch(response);
   });
 
   it("takes a client that closes its side of a watch for gone", async () => {
@@ -141,12 +141,12 @@ describe("Http1Server", () => {
     const [idle, busy, streaming] = [api.connection(), api.connection(), api.connection()];
     idle.send("GET /version HTTP/1.1\r\nHost: x\r\n\r\n");
     await idle.read(/storage":"[\d.]+"}/);
-    let answerPut: (() => void) | undefined;
+    let respondToPut: (() => void) | undefined;
     api.parts.nodes[0].propose = () => {
-      answerPut?.();
+      respondToPut?.();
       return undefined;
     };
-    const proposed = new Promise<void>((resolve) => (answerPut = resolve));
+    const proposed = new Promise<void>((resolve) => (respondToPut = resolve));
     busy.send(postText("/v3/kv/put", put, "Grpc-Timeout: 100m\r\n"));
     streaming.send(postText("/v3/watch", '{"create_request":{}}'));
     const fake = await streams.next();

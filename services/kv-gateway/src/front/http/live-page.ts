@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { utf8 } from "@quorate/base";
-import { answer, pathOf, type HttpHandler, type HttpRequest } from "@quorate/http-server";
+import { sendResponse, pathOf, type HttpHandler, type HttpRequest } from "@quorate/http-server";
 import type { PageCode } from "./page-code";
 
 const DECODER_PATH = "/web-ui-decoder.js";
@@ -19,7 +19,7 @@ export function withLivePage(load: () => PageCode | undefined, fallback: HttpHan
       webUi ??= code && createWebUiHandler(code);
     } catch {
       // A file that can't be read must not end the member.
-      return answer(response, 503, "text/plain", utf8("The code of the web UI can't be loaded.\n"));
+      return sendResponse(response, 503, "text/plain", utf8("The code of the web UI can't be loaded.\n"));
     }
     return (webUi ?? fallback)(request, response);
   };
@@ -57,8 +57,8 @@ function createWebUiHandler({ script, style, decoder }: PageCode): HttpHandler {
   const decoderBytes = utf8(decoder);
   return (request, response) =>
     pathOf(request) === DECODER_PATH
-      ? answer(response, 200, "text/javascript; charset=utf-8", decoderBytes, headers)
-      : answer(response, 200, "text/html; charset=utf-8", html, headers);
+      ? sendResponse(response, 200, "text/javascript; charset=utf-8", decoderBytes, headers)
+      : sendResponse(response, 200, "text/html; charset=utf-8", html, headers);
 }
 
 function isWebUiRequest(request: HttpRequest): boolean {

@@ -38,7 +38,7 @@ export interface RouteOptions {
   /** True: each request is read as if it had `Prefer: handling=strict`. */
   readonly isStrict?: boolean | undefined;
   /** The largest response that the caller can receive. See `CallContext`. */
-  readonly answerBytesMax?: number;
+  readonly responseBytesMax?: number;
 }
 
 type RequestHead = Pick<HttpRequest, "headers" | "clientAddress" | "socket">;
@@ -51,7 +51,7 @@ type RequestHead = Pick<HttpRequest, "headers" | "clientAddress" | "socket">;
  */
 export function contextOf(
   head: RequestHead,
-  { isStrict, answerBytesMax }: RouteOptions = {},
+  { isStrict, responseBytesMax }: RouteOptions = {},
 ): CallContext | string {
   const { headers } = head;
   const timeout = firstValue(headers["grpc-timeout"]);
@@ -64,7 +64,7 @@ export function contextOf(
   const prefer = headers["prefer"];
   const prefersStrict = prefer !== undefined && PREFER_STRICT.test(String(prefer));
   const json = isStrict === true || prefersStrict ? { strict: true } : undefined;
-  return { timeoutMs, requireLeader, answerBytesMax, client, traceparent, token, json };
+  return { timeoutMs, requireLeader, responseBytesMax, client, traceparent, token, json };
 }
 
 export function clientAddressOf({ clientAddress, socket }: RequestHead): string {

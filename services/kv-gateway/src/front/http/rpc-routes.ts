@@ -3,7 +3,7 @@ import { GrpcCode } from "@quorate/grpc";
 import { declaredRpcs, type DeclaredRpc, operationNamed } from "@quorate/protocol";
 import { definite } from "../../call/request-failure";
 import type { ApiMethods } from "../../operations/methods";
-import { answerError, httpStatusOf } from "./answer";
+import { sendError, httpStatusOf } from "./answer";
 import type { RouteDependencies } from "./request";
 import { streamRoute, type OpenStreams } from "./stream-route";
 import { unaryRoute } from "./unary-route";
@@ -67,7 +67,7 @@ export function apiHandler(
     const rpc = rpcs.get(path);
     if (rpc === undefined) {
       const status = { code: GrpcCode.NOT_FOUND, message: "Not Found" };
-      answerError(response, status, {}, httpStatusOf(status));
+      sendError(response, status, {}, httpStatusOf(status));
     } else if (request.method === "POST") rpc(request, response);
     else sendMethodNotAllowed(response);
   };
@@ -81,5 +81,5 @@ function normalizePath(path: string): string {
 /** Responds with 405, as etcd up to 3.5 does, but with the body of later versions, which respond with 501. */
 function sendMethodNotAllowed(response: HttpResponse): void {
   const status = { code: GrpcCode.UNIMPLEMENTED, message: "Method Not Allowed" };
-  answerError(response, status, { Allow: "POST" }, 405);
+  sendError(response, status, { Allow: "POST" }, 405);
 }

@@ -90,8 +90,8 @@ describe("a stream over HTTP/JSON", () => {
     ['{"create_request":{"key":5}}', 400, "create_request.key: expected bytes in base64, given 5"],
     ["{]}", 400, "JSON"],
   ])("ends a stream that sends %s", async (body, status, text) => {
-    const answer = await api.post("/v3/watch", body);
-    expect(answer).toMatchObject({
+    const response = await api.post("/v3/watch", body);
+    expect(response).toMatchObject({
       status,
       json: { error: { code: 3, message: expect.stringContaining(text) } },
     });

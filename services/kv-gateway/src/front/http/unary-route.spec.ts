@@ -22,9 +22,9 @@ describe("a unary method over HTTP/JSON", () => {
 
   it("reads and writes etcd's JSON with any content type", async () => {
     for (const type of ["application/json", "application/x-www-form-urlencoded", "text/yaml"]) {
-      const answer = await api.post("/v3/kv/put", put, { "content-type": type });
-      expect(answer).toMatchObject({ status: 200, json: { header: { revision: "2" } } });
-      expect(answer.headers.get("content-type")).toBe("application/json");
+      const response = await api.post("/v3/kv/put", put, { "content-type": type });
+      expect(response).toMatchObject({ status: 200, json: { header: { revision: "2" } } });
+      expect(response.headers.get("content-type")).toBe("application/json");
     }
     const { bytes } = api.parts.nodes[0].proposals[0]!.commands[0]!;
     expect(etcdserverpb.PutRequest.decode(bytes)).toMatchObject({
@@ -112,15 +112,15 @@ describe("a unary method over HTTP/JSON", () => {
 
   it("marks a write whose outcome is unknown", async () => {
     api.parts.nodes[0].propose = () => undefined;
-    const answer = await api.post("/v3/kv/put", put, { "grpc-timeout": "50m" });
-    expect(answer).toMatchObject({ status: 503, json: error(14, "etcdserver: request timed out") });
-    expect(answer.headers.get("quorate-outcome")).toBe("unknown");
+    const response = await api.post("/v3/kv/put", put, { "grpc-timeout": "50m" });
+    expect(response).toMatchObject({ status: 503, json: error(14, "etcdserver: request timed out") });
+    expect(response.headers.get("quorate-outcome")).toBe("unknown");
   });
 
   it("reads the headers that stand for gRPC metadata", async () => {
     await api.losesLeader(6);
-    const answer = await api.post("/v3/kv/put", put, { "grpc-metadata-hasleader": "true" });
-    expect(answer).toMatchObject({ status: 503, json: error(14, "etcdserver: no leader") });
+    const response = await api.post("/v3/kv/put", put, { "grpc-metadata-hasleader": "true" });
+    expect(response).toMatchObject({ status: 503, json: error(14, "etcdserver: no leader") });
     const late = await api.post("/v3/kv/put", put, { "grpc-timeout": "soon" });
     expect(late).toMatchObject({ status: 400, json: error(3, "invalid grpc-timeout: soon") });
   });
@@ -161,7 +161,7 @@ describe("a unary method over HTTP/JSON", () => {
           (bytes: Uint8Array) => Buffer.from(bytes),
           (bytes: Buffer) => bytes,
           etcdserverpb.PutRequest.encode({ key: utf8("k") }).finish(),
-          (failure, answer) => (failure === null ? resolve(answer!) : reject(failure)),
+          (failure, response) => (failure === null ? resolve(response!) : reject(failure)),
         );
       });
     for (let round = 0; round < 20; round += 1) {

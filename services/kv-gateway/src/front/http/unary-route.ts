@@ -1,5 +1,5 @@
 import { failureHeaders } from "@quorate/grpc";
-import { answerJson, type HttpHandler, type HttpResponse } from "@quorate/http-server";
+import { sendJson, type HttpHandler, type HttpResponse } from "@quorate/http-server";
 import { RETRY_MS } from "@quorate/memory";
 import { rpcSchemaOf, operationNamed } from "@quorate/protocol";
 import { type ApiMethod, limited, fail } from "../../call/api-method";
@@ -14,7 +14,7 @@ import {
 } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import { metered } from "../../middleware/metrics/call-meters";
-import { answerError, beginStream } from "./answer";
+import { sendError, beginStream } from "./answer";
 import { awaitTurn, contextOf, readBody, type RouteDependencies, type RouteOptions } from "./request";
 
 /**
@@ -31,7 +31,7 @@ export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteD
     (_request, _context, done) => fail(done, "message-too-large", tooLarge),
     meters.ofRpc(name),
   );
-  const route: RouteOptions = { isStrict: operationNamed(name)?.isStrict, answerBytesMax: Infinity };
+  const route: RouteOptions = { isStrict: operationNamed(name)?.isStrict, responseBytesMax: Infinity };
   const serve: HttpHandler = (request, response) => {
     const context = contextOf(request, route);
     readBody(request, bodyBytesMax, incompleteRequests, (body) => {
@@ -58,10 +58,10 @@ export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteD
 
 function sendOutcome(response: HttpResponse, name: string, outcome: CallOutcome, failed: FailureListener): void {
   if (outcome.kind === "ok" && outcome.json !== undefined) return sendText(response, outcome.json);
-  if (outcome.kind === "ok") return answerJson(response, 200, outcome.bytes);
+  if (outcome.kind === "ok") return sendJson(response, 200, outcome.bytes);
   const status = statusOf(outcome.failure);
   failed(name, status, outcome.failure.unknownOutcome, outcome.failure.traceparent);
-  answerError(response, status, {
+  sendError(response, status, {
     ...failureHeaders(identityOf(outcome.failure)),
     ...(outcome.failure.unknownOutcome && { "Quorate-Outcome": "unknown" }),
   });
@@ -85,5 +85,5 @@ function sendText(response: HttpResponse, json: JsonText): void {
 /** Responds with 408 and closes the connection: the rest of the body may still come, so it can't take another request. */
 function sendRequestTimeout(response: HttpResponse): void {
   const status = statusOf(definite("malformed", "http: the request body did not arrive in time"));
-  answerError(response, status, { Connection: "close" }, 408);
+  sendError(response, status, { Connection: "close" }, 408);
 }

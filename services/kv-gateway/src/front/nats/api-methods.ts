@@ -80,7 +80,7 @@ export function natsMethods(
     "keys",
     batchMethod(
       (kind) => (batchedMethods[kind] ??= createBatchedMethod(kind)),
-      new BatchMemory(gateway.answers.bytesMax / 4, gateway.delivery),
+      new BatchMemory(gateway.responseBudget.bytesMax / 4, gateway.delivery),
     ),
     login,
     audit,

@@ -3,7 +3,7 @@ import {
   decodeBatchResponse,
   encodeBatchRequest,
   etcdserverpb,
-  type BatchAnswer,
+  type BatchCallResult,
   type BatchCall,
 } from "@quorate/protocol";
 import { MESSAGE_BYTES_MAX } from "@quorate/transport";
@@ -48,14 +48,14 @@ class Bench {
 
   unread(rest: Uint8Array): Result {
     const large = (this.#ids += 1n);
-    for (const node of this.parts.nodes) node.largeAnswers.set(large, rest);
+    for (const node of this.parts.nodes) node.largeResponses.set(large, rest);
     return { ok: true, bytes: responseAt(Number(large)), large };
   }
 
   /** Sends the batches at once. */
-  async ask(batches: readonly BatchCall[][]): Promise<BatchAnswer[][]> {
+  async ask(batches: readonly BatchCall[][]): Promise<BatchCallResult[][]> {
     for (let turn = 0; turn < 10; turn += 1) await this.step();
-    const responses: BatchAnswer[][] = [];
+    const responses: BatchCallResult[][] = [];
     for (const calls of batches)
       this.client.request(
         this.parts.subjects.api("kv", "batch"),
@@ -77,8 +77,8 @@ class Bench {
   }
 }
 
-function hasPrevious(answer: BatchAnswer): boolean {
-  return answer.ok && VALUE.equals(PutResponse.decode(answer.bytes).prevKv!.value!);
+function hasPrevious(response: BatchCallResult): boolean {
+  return response.ok && VALUE.equals(PutResponse.decode(response.bytes).prevKv!.value!);
 }
 
 describe("batches of small calls with large responses", () => {
@@ -98,7 +98,7 @@ describe("batches of small calls with large responses", () => {
     for (const given of waiting) transport.publishPaced!(...given);
     expect((await responses).flat().filter(hasPrevious)).toHaveLength(batches * calls);
     for (let turn = 0; turn < 10; turn += 1) await bench.step();
-    expect(bench.parts.gateway.answers.held).toBe(0);
+    expect(bench.parts.gateway.responseBudget.held).toBe(0);
   });
 
   it("are read only as the client fetches them, if the response is too large for one message", async () => {
@@ -111,11 +111,11 @@ describe("batches of small calls with large responses", () => {
       fetchedBefore = bench.leader.sentPartBytes;
       return publishStream(...given);
     };
-    const [answers] = await bench.ask([puts(calls)]);
+    const [responses] = await bench.ask([puts(calls)]);
     expect(fetchedBefore).toBe(0);
-    expect(answers!.filter(hasPrevious)).toHaveLength(calls);
-    const revisions = answers!.map(
-      (answer) => answer.ok && Number(PutResponse.decode(answer.bytes).header!.revision),
+    expect(responses!.filter(hasPrevious)).toHaveLength(calls);
+    const revisions = responses!.map(
+      (response) => response.ok && Number(PutResponse.decode(response.bytes).header!.revision),
     );
     expect(revisions).toEqual(Array.from({ length: calls }, (_, at) => at + 1));
   });
@@ -131,11 +131,11 @@ describe("batches of small calls with large responses", () => {
   it.each(["measured", "read"])("fail only the call whose response is lost before it is %s", async (when) => {
     const bench = new Bench();
     let asked = 0;
-    const { largeAnswers } = bench.leader;
-    const get = largeAnswers.get.bind(largeAnswers);
-    largeAnswers.get = (id) => (id === 2n && ++asked > (when === "read" ? 1 : 0) ? undefined : get(id));
-    const [answers] = await bench.ask([puts(3)]);
-    expect(answers).toMatchObject([{ ok: true }, { ok: false, unknownOutcome: true }, { ok: true }]);
+    const { largeResponses } = bench.leader;
+    const get = largeResponses.get.bind(largeResponses);
+    largeResponses.get = (id) => (id === 2n && ++asked > (when === "read" ? 1 : 0) ? undefined : get(id));
+    const [responses] = await bench.ask([puts(3)]);
+    expect(responses).toMatchObject([{ ok: true }, { ok: false, unknownOutcome: true }, { ok: true }]);
   });
 
   it("ask the leader to leave answers unread while batches hold much memory, and no longer", async () => {
@@ -148,8 +148,8 @@ describe("batches of small calls with large responses", () => {
     });
     // Few such puts go into one proposal.
     const bytes = PutRequest.encode({ key: utf8("k"), ignoreValue: true, prevKv: true }).finish();
-    const [answers] = await bench.ask([Array.from({ length: 60 }, () => ({ kind: "put", bytes }))]);
-    expect(answers!.filter(hasPrevious)).toHaveLength(60);
+    const [responses] = await bench.ask([Array.from({ length: 60 }, () => ({ kind: "put", bytes }))]);
+    expect(responses!.filter(hasPrevious)).toHaveLength(60);
     expect(bench.leader.proposals.at(-1)!.leavesUnread).toBe(true);
     await bench.ask([puts(2)]);
     expect(bench.leader.proposals.at(-1)!.leavesUnread).toBeUndefined();
@@ -169,9 +169,9 @@ describe("batches of small calls with large responses", () => {
       };
     }
     const bytes = RangeRequest.encode({ key: utf8("k") }).finish();
-    const [answers] = await bench.ask([Array.from({ length: 10 }, () => ({ kind: "range", bytes }))]);
-    const values = answers!.map(
-      (answer) => answer.ok && VALUE.equals(RangeResponse.decode(answer.bytes).kvs[0]!.value!),
+    const [responses] = await bench.ask([Array.from({ length: 10 }, () => ({ kind: "range", bytes }))]);
+    const values = responses!.map(
+      (response) => response.ok && VALUE.equals(RangeResponse.decode(response.bytes).kvs[0]!.value!),
     );
     expect(values).toEqual(Array(10).fill(true));
     expect(inParts).toBe(8);

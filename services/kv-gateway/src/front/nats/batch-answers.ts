@@ -4,19 +4,19 @@
  * A thousand small calls may each return a large value. If each response reserved memory from the budget for large responses as it arrives, some half-finished batches could fill that budget and wait for each other. So large responses stay *unread* at their members, and are only measured. Once all calls have completed, the size of the batch's response is known. It then waits for all its memory at once. A response that is too large for one message needs no such memory: the client fetches it in parts, and the responses are read as it does.
  */
 import { EMPTY_BYTES, JoinedBytes } from "@quorate/base";
-import { batchAnswerHead, encodeBatchResponse, type BatchAnswer } from "@quorate/protocol";
+import { encodeBatchEntryHead, encodeBatchResponse, type BatchCallResult } from "@quorate/protocol";
 import { MESSAGE_BYTES_MAX, type AnswerStream } from "@quorate/transport";
-import { answerHolding, type AnswerClaim } from "../../api/answer-budget";
-import { JOINED_MAX, joinParts, type LargeAnswerDelivery } from "../../api/large-answer-delivery";
-import type { AnswerParts } from "../../call/answer-parts";
+import { respondWithReservation, type MemoryReservation } from "../../api/answer-budget";
+import { JOINED_MAX, joinParts, type LargeResponseDelivery } from "../../api/large-answer-delivery";
+import type { PartFetcher } from "../../call/answer-parts";
 import {
-  ANSWER_BYTES_MAX,
+  RESPONSE_BYTES_MAX,
   PACED_BYTES_MIN,
-  type AnswerCallback,
+  type ResponseCallback,
   type CallContext,
 } from "../../call/api-method";
 import { definite, identityOf, statusOf, type RequestFailure } from "../../call/request-failure";
-import type { AnswerHold, CallOutcome } from "../../call/routed-call";
+import type { ResponseMemoryHandle, CallOutcome } from "../../call/routed-call";
 import { shareOf } from "../../call/shares";
 
 /** A batch starts to read no further response while this many bytes are being read. A member holds several copies of a response during that time. */
@@ -30,7 +30,7 @@ export class BatchMemory {
   /** @param bufferedBytesMax Once the responses of one batch have this size, its further ranges fail with "too many requests". */
   constructor(
     readonly keptBytesMax: number,
-    readonly delivery: Pick<LargeAnswerDelivery, "claimWhole" | "claimPassing">,
+    readonly delivery: Pick<LargeResponseDelivery, "claimWhole" | "claimPassing">,
   ) {}
 
   get isFull(): boolean {
@@ -39,50 +39,50 @@ export class BatchMemory {
 }
 
 /** Collects the responses to the calls of one batch. */
-export class BatchAnswers {
+export class BatchResponseCollector {
   /** The responses in the order of their calls. For an unread response, this has only the header. */
-  readonly #answers: BatchAnswer[];
+  readonly #responses: BatchCallResult[];
   /** The responses that are still at their members, by the index of their calls. */
-  #unread: Map<number, AnswerParts> | undefined;
+  #unread: Map<number, PartFetcher> | undefined;
   #pendingCalls: number;
   #bufferedBytes = 0;
   /** The memory handle of the response, if the batch has only one call. */
-  #memoryHandle: AnswerHold | undefined;
+  #memoryHandle: ResponseMemoryHandle | undefined;
 
   constructor(
     calls: number,
     private readonly context: CallContext,
     private readonly memory: BatchMemory,
-    private readonly done: AnswerCallback,
+    private readonly done: ResponseCallback,
   ) {
-    this.#answers = new Array<BatchAnswer>(calls);
+    this.#responses = new Array<BatchCallResult>(calls);
     this.#pendingCalls = calls;
   }
 
   add(index: number, isRange: boolean, outcome: CallOutcome): void {
-    this.#answers[index] =
-      outcome.kind === "ok" ? this.#buffer(index, isRange, outcome) : failedAnswer(outcome.failure);
+    this.#responses[index] =
+      outcome.kind === "ok" ? this.#buffer(index, isRange, outcome) : toFailedResponse(outcome.failure);
     this.#pendingCalls -= 1;
     if (this.#pendingCalls > 0) return;
     if (this.#unread !== undefined || this.#bufferedBytes >= PACED_BYTES_MIN) return this.#respondLarge();
     this.memory.keptBytes -= this.#bufferedBytes;
-    this.done({ kind: "ok", bytes: encodeBatchResponse(this.#answers) });
+    this.done({ kind: "ok", bytes: encodeBatchResponse(this.#responses) });
   }
 
-  #buffer(index: number, isRange: boolean, { bytes, parts, hold: memoryHandle }: CallOutcome & { kind: "ok" }): BatchAnswer {
-    if (parts !== undefined && isRange && parts.totalBytes > ANSWER_BYTES_MAX) {
+  #buffer(index: number, isRange: boolean, { bytes, parts, hold: memoryHandle }: CallOutcome & { kind: "ok" }): BatchCallResult {
+    if (parts !== undefined && isRange && parts.totalBytes > RESPONSE_BYTES_MAX) {
       parts.close();
-      return failedAnswer(definite("answer-too-large"));
+      return toFailedResponse(definite("answer-too-large"));
     }
     if (parts !== undefined) (this.#unread ??= new Map()).set(index, parts);
     else if (isRange && this.#bufferedBytes >= this.memory.keptBytesMax)
-      return failedAnswer(definite("too-many-requests"));
+      return toFailedResponse(definite("too-many-requests"));
     this.#bufferedBytes += bytes.length;
     this.memory.keptBytes += bytes.length;
     // Without a memory handle, the bytes are valid only during this callback. A small response may be a view of much more memory.
     if (memoryHandle === undefined || bytes.length < PACED_BYTES_MIN)
       return { ok: true, bytes: new Uint8Array(bytes) };
-    if (this.#answers.length === 1) {
+    if (this.#responses.length === 1) {
       this.#memoryHandle = memoryHandle;
       memoryHandle.keep();
     }
@@ -107,11 +107,11 @@ export class BatchAnswers {
   }
 
   #chunks(): Chunk[] {
-    return this.#answers.flatMap((answer, index): Chunk[] => {
-      if (!answer.ok) return [encodeBatchResponse([answer])];
+    return this.#responses.flatMap((response, index): Chunk[] => {
+      if (!response.ok) return [encodeBatchResponse([response])];
       const parts = this.#unread?.get(index);
-      const head = batchAnswerHead(answer.bytes.length + (parts?.totalBytes ?? 0));
-      return parts === undefined ? [head, answer.bytes] : [head, answer.bytes, parts];
+      const head = encodeBatchEntryHead(response.bytes.length + (parts?.totalBytes ?? 0));
+      return parts === undefined ? [head, response.bytes] : [head, response.bytes, parts];
     });
   }
 
@@ -124,11 +124,11 @@ export class BatchAnswers {
     const readMore = (): void => {
       while (waiting.length > 0 && reading < JOINED_MAX && readingBytes < READING_BYTES_MAX) {
         const [index, parts] = waiting.shift()!;
-        const { bytes: header } = this.#answers[index] as BatchAnswer & { ok: true };
+        const { bytes: header } = this.#responses[index] as BatchCallResult & { ok: true };
         reading += 1;
         readingBytes += parts.totalBytes;
         const onJoined = (result: Uint8Array | RequestFailure): void => {
-          this.#answers[index] = result instanceof Uint8Array ? { ok: true, bytes: result } : failedAnswer(result);
+          this.#responses[index] = result instanceof Uint8Array ? { ok: true, bytes: result } : toFailedResponse(result);
           reading -= 1;
           readingBytes -= parts.totalBytes;
           if (reading === 0 && waiting.length === 0) done();
@@ -140,13 +140,13 @@ export class BatchAnswers {
     readMore();
   }
 
-  #respondInOneMessage(reservation: Pick<AnswerClaim, "release"> | undefined): void {
+  #respondInOneMessage(reservation: Pick<MemoryReservation, "release"> | undefined): void {
     const chunks = new JoinedBytes(this.#chunks() as Uint8Array[]);
     const release = (): void => {
       this.#release();
       reservation?.release();
     };
-    answerHolding(EMPTY_BYTES, { release }, this.done, { pieces: chunks });
+    respondWithReservation(EMPTY_BYTES, { release }, this.done, { pieces: chunks });
   }
 
   #release(): void {
@@ -156,13 +156,13 @@ export class BatchAnswers {
   }
 }
 
-type Chunk = Uint8Array | AnswerParts;
-type AcquireSlot = (admitted: (slot: Pick<AnswerClaim, "release">) => void) => void;
+type Chunk = Uint8Array | PartFetcher;
+type AcquireSlot = (admitted: (slot: Pick<MemoryReservation, "release">) => void) => void;
 
 /** Reads a response chunk by chunk. It acquires its streaming slot only at the first request, because a client that has given up sends none. */
 class BatchResponseStream implements AnswerStream {
   #index = 0;
-  #slot: Pick<AnswerClaim, "release"> | undefined;
+  #slot: Pick<MemoryReservation, "release"> | undefined;
   #isClosed = false;
 
   constructor(
@@ -204,6 +204,6 @@ function lengthOf(chunk: Chunk): number {
   return chunk instanceof Uint8Array ? chunk.length : chunk.totalBytes;
 }
 
-export function failedAnswer(failure: RequestFailure): BatchAnswer {
+export function toFailedResponse(failure: RequestFailure): BatchCallResult {
   return { ok: false, ...statusOf(failure), unknownOutcome: failure.unknownOutcome, ...identityOf(failure) };
 }

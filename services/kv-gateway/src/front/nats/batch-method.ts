@@ -3,7 +3,7 @@ import { decodeBatchRequest, encodeBatchResponse, tryDecode, type BatchCall } fr
 import { decodeCompactRequest } from "@quorate/wire";
 import { type ApiMethod, type CallContext, fail, PACED_BYTES_MIN } from "../../call/api-method";
 import { isBudgeted } from "../../call/routed-call";
-import { BatchAnswers, type BatchMemory, failedAnswer } from "./batch-answers";
+import { BatchResponseCollector, type BatchMemory, toFailedResponse } from "./batch-answers";
 
 /** Serves `kv.batch`: many independent calls in one message. Each is validated, sent and completed like a single call. The response to the message waits for all of them. */
 export function batchMethod(
@@ -22,15 +22,15 @@ export function batchMethod(
       const { kind, bytes } = calls[0]!;
       return methodOf(kind)(bytes, withCallTrace(calls[0]!, context), (outcome) => {
         if (outcome.kind === "ok" && isBudgeted(outcome.hold) && outcome.bytes.length >= PACED_BYTES_MIN)
-          return new BatchAnswers(1, context, memory, done).add(0, false, outcome);
-        const answer =
+          return new BatchResponseCollector(1, context, memory, done).add(0, false, outcome);
+        const response =
           outcome.kind === "ok"
             ? ({ ok: true, bytes: outcome.bytes } as const)
-            : failedAnswer(outcome.failure);
-        done({ kind: "ok", bytes: encodeBatchResponse([answer]) });
+            : toFailedResponse(outcome.failure);
+        done({ kind: "ok", bytes: encodeBatchResponse([response]) });
       });
     }
-    const collector = new BatchAnswers(calls.length, context, memory, done);
+    const collector = new BatchResponseCollector(calls.length, context, memory, done);
     // A physical compaction waits until earlier responses are read, so these must not stay unread until it completes.
     const batchContext = calls.some(isPhysicalCompaction) ? context : { ...context, batch: memory };
     calls.forEach((call, index) => {

@@ -12,7 +12,7 @@ const { DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeR
 const MESSAGE_BYTES_MAX = 1000;
 const NO_DEADLINE = { timeoutMs: Infinity, requireLeader: false };
 
-interface Answer {
+interface NatsReply {
   readonly payload: Uint8Array;
   readonly headers: Readonly<Record<string, string>>;
 }
@@ -40,7 +40,7 @@ describe("NatsApi", () => {
     method: string,
     payload: Uint8Array,
     headers?: Readonly<Record<string, string>>,
-  ): Promise<Answer> {
+  ): Promise<NatsReply> {
     await flushed();
     let result: RequestResult | undefined;
     const options = headers === undefined ? { timeoutMs: 20_000 } : { timeoutMs: 20_000, headers };
@@ -164,8 +164,8 @@ describe("NatsApi", () => {
     expect(await codeOf(MESSAGE_BYTES_MAX - overhead)).toBeUndefined();
     expect(await codeOf(MESSAGE_BYTES_MAX - overhead + 1)).toBe("8");
     const calls = [range(10), range(MESSAGE_BYTES_MAX)].map((bytes) => ({ kind: "range", bytes }) as const);
-    const answers = decodeBatchResponse((await ask("kv", "batch", encodeBatchRequest(calls))).payload);
-    expect(answers.map(({ ok }) => ok)).toEqual([true, false]);
+    const responses = decodeBatchResponse((await ask("kv", "batch", encodeBatchRequest(calls))).payload);
+    expect(responses.map(({ ok }) => ok)).toEqual([true, false]);
   });
 
   it("joins the parts of a large response", async () => {
@@ -178,21 +178,21 @@ describe("NatsApi", () => {
 
   describe("to a plain NATS client", () => {
     /** Sends a request as a client that takes one message as the response. */
-    async function askPlainly(method: string, payload: Uint8Array, headers = {}): Promise<Answer[]> {
+    async function askPlainly(method: string, payload: Uint8Array, headers = {}): Promise<NatsReply[]> {
       await flushed();
-      const answers: Answer[] = [];
+      const responses: NatsReply[] = [];
       const reply = "_INBOX.plain.1";
       client.subscribe(reply, ({ payload: bytes, headers: given = {} }) => {
-        answers.push({ payload: new Uint8Array(bytes), headers: given });
+        responses.push({ payload: new Uint8Array(bytes), headers: given });
       });
       client.publish(parts.subjects.api("kv", method), payload, { reply, headers });
       // A long text in JSON is made in turns of the event loop.
-      for (let turn = 0; turn < 100 && answers.length === 0; turn += 1) {
+      for (let turn = 0; turn < 100 && responses.length === 0; turn += 1) {
         time.advance(10);
         await new Promise(setImmediate);
       }
       time.advance(1000);
-      return answers;
+      return responses;
     }
 
     const deletion = DeleteRangeRequest.encode({ key: utf8("a"), prevKv: true }).finish();
@@ -204,10 +204,10 @@ describe("NatsApi", () => {
 
     it("sends a response of up to the broker's max_payload in one piece", async () => {
       deleting(1024 * 1024 - 100);
-      const [answer, ...others] = await askPlainly("deleterange", deletion);
+      const [response, ...others] = await askPlainly("deleterange", deletion);
       expect(others).toEqual([]);
-      expect(answer!.headers).toEqual({});
-      expect(DeleteRangeResponse.decode(answer!.payload).prevKvs[0]!.value).toHaveLength(1024 * 1024 - 100);
+      expect(response!.headers).toEqual({});
+      expect(DeleteRangeResponse.decode(response!.payload).prevKvs[0]!.value).toHaveLength(1024 * 1024 - 100);
     });
 
     it.each([
@@ -215,10 +215,10 @@ describe("NatsApi", () => {
       ["in JSON, which is longer", utf8('{"key":"YQ==","prev_kv":true}'), json],
     ])("says that a write was carried out if its response is too large %s", async (_, payload, headers) => {
       deleting(1024 * 1024 - (headers === json ? 250_000 : 0));
-      const [answer, ...others] = await askPlainly("deleterange", payload, headers);
+      const [response, ...others] = await askPlainly("deleterange", payload, headers);
       expect(others).toEqual([]);
-      expect(answer!.payload).toHaveLength(0);
-      expect(answer!.headers).toEqual({
+      expect(response!.payload).toHaveLength(0);
+      expect(response!.headers).toEqual({
         "Nats-Service-Error-Code": "8",
         "Nats-Service-Error": expect.stringMatching(
           /^quorate: kv.deleterange was carried out, but .* use limit/,
@@ -239,9 +239,9 @@ describe("NatsApi", () => {
 
   it("speaks etcd's JSON when the content type says so", async () => {
     const request = { key: "aw==", value: "dg==", lease: "0" };
-    const answer = await ask("kv", "put", utf8(JSON.stringify(request)), json);
-    expect(answer.headers["Content-Type"]).toBe("application/json");
-    expect(JSON.parse(textOf(answer.payload))).toEqual({ header: { revision: "2" } });
+    const response = await ask("kv", "put", utf8(JSON.stringify(request)), json);
+    expect(response.headers["Content-Type"]).toBe("application/json");
+    expect(JSON.parse(textOf(response.payload))).toEqual({ header: { revision: "2" } });
     expect(PutRequest.decode(parts.nodes[0].proposals[0]!.commands[0]!.bytes)).toMatchObject({
       key: Buffer.from("k"),
       value: Buffer.from("v"),
@@ -300,11 +300,11 @@ describe("NatsApi", () => {
   ] as const)(
     "answers a wrong request to %s.%s with a code and a text: %#",
     async (service, method, payload, headers, code, text) => {
-      const answer = await ask(service, method, payload, headers);
-      expect(answer.payload).toHaveLength(0);
-      expect(answer.headers["Nats-Service-Error-Code"]).toBe(code);
-      expect(answer.headers["Nats-Service-Error"]).toMatch(text);
-      expect(answer.headers["Quorate-Outcome"]).toBeUndefined();
+      const response = await ask(service, method, payload, headers);
+      expect(response.payload).toHaveLength(0);
+      expect(response.headers["Nats-Service-Error-Code"]).toBe(code);
+      expect(response.headers["Nats-Service-Error"]).toMatch(text);
+      expect(response.headers["Quorate-Outcome"]).toBeUndefined();
     },
   );
 
@@ -330,16 +330,16 @@ describe("NatsApi", () => {
         { kind: "delete-range", bytes: etcdserverpb.DeleteRangeRequest.encode({ key: utf8("x") }).finish() },
       ]),
     );
-    const answers = decodeBatchResponse(payload);
-    expect(answers[1]).toEqual({
+    const responses = decodeBatchResponse(payload);
+    expect(responses[1]).toEqual({
       ok: false,
       code: 3,
       name: "key-not-provided",
       message: "etcdserver: key is not provided",
       unknownOutcome: false,
     });
-    const revisions = [answers[0]!, answers[2]!].map((answer) =>
-      answer.ok ? Number(PutResponse.decode(answer.bytes).header!.revision) : undefined,
+    const revisions = [responses[0]!, responses[2]!].map((response) =>
+      response.ok ? Number(PutResponse.decode(response.bytes).header!.revision) : undefined,
     );
     expect(revisions).toEqual([9, 10]);
   });
@@ -379,8 +379,8 @@ describe("NatsApi", () => {
         bytes: etcdserverpb.LeaseKeepAliveResponse.encode({ ID: 7, TTL: 9 }).finish(),
       })),
     });
-    const answer = await ask("lease", "keepalive", utf8('{"ID":"7"}'), json);
-    expect(JSON.parse(textOf(answer.payload))).toEqual({ ID: "7", TTL: "9" });
+    const response = await ask("lease", "keepalive", utf8('{"ID":"7"}'), json);
+    expect(JSON.parse(textOf(response.payload))).toEqual({ ID: "7", TTL: "9" });
     expect(parts.nodes[0].leaseAsks).toMatchObject([{ queries: [{ kind: "keep-alive", id: 7n }] }]);
   });
 });

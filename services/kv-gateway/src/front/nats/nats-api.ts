@@ -39,7 +39,7 @@ import { isBudgeted, type CallOutcome } from "../../call/routed-call";
 import { retryAfter } from "../http/answer";
 import { jsonMethod } from "../../call/json-method";
 import { type NatsMethod, requestFieldsOf } from "./api-methods";
-import { endlessAnswer, unsendableAnswer } from "./unsendable-answer";
+import { rangeTooLargeFailure, responseTooLargeFailure } from "./unsendable-answer";
 
 /** The sender of a request, as far as its response needs it. */
 export interface NatsCaller {
@@ -207,7 +207,7 @@ export class NatsApi {
       stamp,
       token,
       traceparent,
-      answerBytesMax: caller.takesParts ? undefined : wholeBytesMax,
+      responseBytesMax: caller.takesParts ? undefined : wholeBytesMax,
     };
     // The payload is valid only in this handler, but the call keeps its bytes until the batch is made. The payload may be a Buffer, and
     // `slice` would not copy that.
@@ -221,14 +221,14 @@ export class NatsApi {
     if (outcome.kind === "failed") {
       const isRangeTooLarge = outcome.failure.code === "answer-too-large" && name === "kv.range";
       const isPlainClient = !caller.takesParts && bytesMax !== undefined;
-      return this.#fail(name, caller, isRangeTooLarge && isPlainClient ? endlessAnswer(bytesMax) : outcome.failure);
+      return this.#fail(name, caller, isRangeTooLarge && isPlainClient ? rangeTooLargeFailure(bytesMax) : outcome.failure);
     }
     const isSent = this.#send(caller.reply, outcome, { whole: !caller.takesParts, headers });
     if (isSent || this.transport.status !== "connected") return;
     this.#fail(
       name,
       caller,
-      unsendableAnswer(name, (outcome.stream ?? outcome.pieces ?? outcome.bytes).length, bytesMax),
+      responseTooLargeFailure(name, (outcome.stream ?? outcome.pieces ?? outcome.bytes).length, bytesMax),
     );
   }
 

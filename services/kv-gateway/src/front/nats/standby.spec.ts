@@ -41,10 +41,10 @@ async function start() {
   const client = network.connect("client");
   /** The calls without a response, by their reply subjects. */
   const open = new Set<string>();
-  const answers = new Map<string, string>();
+  const responses = new Map<string, string>();
   client.subscribe("_INBOX.client.*", ({ subject, headers, payload }) => {
     open.delete(subject);
-    answers.set(subject, headerOf(headers, "nats-service-error") ?? textOf(payload));
+    responses.set(subject, headerOf(headers, "nats-service-error") ?? textOf(payload));
   });
   let calls = 0;
   const send = (method: string, fields: object): string => {
@@ -58,12 +58,12 @@ async function start() {
   for (const lease of [1n, 2n, 3n]) await bench.grant(lease);
   for (const method of METHODS) call(method, 1);
   await bench.pass();
-  return { bench, call, send, open, answers };
+  return { bench, call, send, open, responseBudget: responses };
 }
 
 describe("a standby that repeats its call over NATS", () => {
   it("keeps its place, with a level number of watchers and calls", async () => {
-    const { bench, call, open, answers } = await start();
+    const { bench, call, open, responseBudget: responses } = await start();
     const { gateway, nodes } = bench.parts;
     for (const lease of [2, 3]) {
       for (const method of METHODS) call(method, lease);
@@ -81,7 +81,7 @@ describe("a standby that repeats its call over NATS", () => {
     expect(bench.store.revision).toBe(revision);
     await bench.revoke(1n);
     await bench.pass();
-    expect(last.map((reply) => answers.get(reply))).toEqual([
+    expect(last.map((reply) => responses.get(reply))).toEqual([
       expect.stringContaining('"key":"lock.lock/2"'),
       expect.stringContaining('"key":"election.campaign/2"'),
     ]);
@@ -94,7 +94,7 @@ describe("a standby that repeats its call over NATS", () => {
   it(
     `holds no more after ${HOURS} h beside the calls of all other recipes than after two minutes`,
     async () => {
-      const { bench, call, send, open, answers } = await start();
+      const { bench, call, send, open, responseBudget: responses } = await start();
       const { gateway, nodes } = bench.parts;
       const levels = new Set<string>();
       const heapBytes: number[] = [];
@@ -104,9 +104,9 @@ describe("a standby that repeats its call over NATS", () => {
         for (const method of METHODS) call(method, 2);
         const others = OTHER_CALLS.map(([method, request]) => send(method, request));
         await bench.pass(8);
-        for (const reply of others) expect(answers.get(reply)).toMatch(/^\{/);
+        for (const reply of others) expect(responses.get(reply)).toMatch(/^\{/);
         bench.time.advance(REPEAT_MS - 8);
-        answers.clear();
+        responses.clear();
         // The stand-ins record every request.
         for (const { proposals, backlogs, reads, leaseAsks } of nodes)
           for (const records of [proposals, backlogs, reads, leaseAsks]) records.length = 0;
@@ -122,11 +122,11 @@ describe("a standby that repeats its call over NATS", () => {
   );
 
   it("answers the earlier call too, whose caller may still wait", async () => {
-    const { bench, call, answers } = await start();
+    const { bench, call, responseBudget: responses } = await start();
     const replies = [call("lock.lock", 2), call("lock.lock", 2)];
     await bench.pass();
     await bench.revoke(1n);
     await bench.pass();
-    for (const reply of replies) expect(answers.get(reply)).toContain('"key":"lock.lock/2"');
+    for (const reply of replies) expect(responses.get(reply)).toContain('"key":"lock.lock/2"');
   });
 });

@@ -1,4 +1,4 @@
-import { unsendableAnswer } from "./unsendable-answer";
+import { responseTooLargeFailure } from "./unsendable-answer";
 
 describe("a response that is too large for one NATS message", () => {
   it.each([
@@ -6,13 +6,13 @@ describe("a response that is too large for one NATS message", () => {
     ...["maintenance.status", "maintenance.quotalist", "maintenance.events", "maintenance.revisiontimes"],
     ...["maintenance.overview", "maintenance.usage", "maintenance.hashkv", "auth.userlist", "auth.roleget"],
   ])("is a definite failure of the read %s", (name) => {
-    expect(unsendableAnswer(name, 2000, 1000).unknownOutcome).toBe(false);
+    expect(responseTooLargeFailure(name, 2000, 1000).unknownOutcome).toBe(false);
   });
 
   it.each(["kv.put", "kv.txn", "kv.batch", "lease.keepalive", "maintenance.alarm", "cluster.memberadd"])(
     "leaves the outcome of %s unknown, which may have changed something",
     (name) => {
-      expect(unsendableAnswer(name, 2000, 1000).unknownOutcome).toBe(true);
+      expect(responseTooLargeFailure(name, 2000, 1000).unknownOutcome).toBe(true);
     },
   );
 });

@@ -17,7 +17,7 @@ const GENERAL_ADVICE = "ask over HTTP or with the client library, which take lar
  * @param name The method: `kv.range`.
  * @param bytesMax The largest message of the broker; `undefined`: unknown.
  */
-export function unsendableAnswer(name: string, bytes: number, bytesMax: number | undefined): RequestFailure {
+export function responseTooLargeFailure(name: string, bytes: number, bytesMax: number | undefined): RequestFailure {
   const size = `its answer has ${bytes} bytes, and the broker carries ${bytesMax ?? "fewer"} in one message (max_payload)`;
   if (isRead(name)) return refusal(name, size);
   // Plain clients know "unknown" as the sign that a write may have happened. The text says more.
@@ -29,7 +29,7 @@ export function unsendableAnswer(name: string, bytes: number, bytesMax: number |
 }
 
 /** Returns the failure of a range that was given up because its response grew beyond `bytesMax`. */
-export function endlessAnswer(bytesMax: number): RequestFailure {
+export function rangeTooLargeFailure(bytesMax: number): RequestFailure {
   const size = `its answer has more than the ${bytesMax} bytes that the broker carries in one message (max_payload)`;
   return refusal("kv.range", size);
 }

@@ -9,7 +9,7 @@ export interface AuditSearchTask {
 }
 
 /** The result of a search, or a string that says why it has failed. */
-export type AuditSearchAnswer = AuditSearchResult | string;
+export type AuditSearchOutcome = AuditSearchResult | string;
 
 /** The limit for searches that wait for the thread. */
 const WAITING_MAX = 16;
@@ -18,7 +18,7 @@ const WAITING_MAX = 16;
 export class AuditSearches {
   #worker: Worker | undefined;
   /** The callbacks of the waiting searches, oldest first: the thread responds in this order. */
-  readonly #waiting: ((answer: AuditSearchAnswer) => void)[] = [];
+  readonly #waiting: ((response: AuditSearchOutcome) => void)[] = [];
 
   /** @param path The current file of the audit log. */
   constructor(
@@ -26,7 +26,7 @@ export class AuditSearches {
     private readonly path: string,
   ) {}
 
-  run(query: AuditQuery, done: (answer: AuditSearchAnswer) => void): void {
+  run(query: AuditQuery, done: (response: AuditSearchOutcome) => void): void {
     if (this.#waiting.length >= WAITING_MAX) return done("too many searches wait");
     try {
       this.#worker ??= this.#start();
@@ -45,9 +45,9 @@ export class AuditSearches {
 
   #start(): Worker {
     const worker = this.startThread();
-    worker.on("message", (answer: AuditSearchAnswer) => {
+    worker.on("message", (response: AuditSearchOutcome) => {
       // A late response of a thread that has failed belongs to no waiting search.
-      if (worker === this.#worker) this.#waiting.shift()?.(answer);
+      if (worker === this.#worker) this.#waiting.shift()?.(response);
     });
     worker.on("error", (error) => this.#failAll(messageOf(error)));
     return worker;

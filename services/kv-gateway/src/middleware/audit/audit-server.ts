@@ -62,9 +62,9 @@ export class AuditServer {
     const query = parseQuery(payload);
     if (query === undefined) return send({ kind: "failed", from, reason: "the question can't be read" });
     send({ kind: "searching", from, gateway, member: homeMember(), members: this.members() });
-    this.searches.run(query, (answer) => {
-      if (typeof answer === "string") return send({ kind: "failed", from, reason: answer });
-      const { lines, isCut } = answer;
+    this.searches.run(query, (response) => {
+      if (typeof response === "string") return send({ kind: "failed", from, reason: response });
+      const { lines, isCut } = response;
       for (const slice of slicesBySize(lines, (line) => line.length, MESSAGE_CHARACTERS))
         send({ kind: "lines", from, lines: slice });
       send({ kind: "done", from, sent: lines.length, isCut });

@@ -112,19 +112,19 @@ const OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
     describe: (bytes) => ({ keys: [putKey(decodePutRequest(bytes))] }),
   },
   "etcdserverpb.KV/DeleteRange": {
-    describe: (bytes, answer) => {
+    describe: (bytes, response) => {
       const key = auditedKey("delete", decodeDeleteRangeRequest(bytes));
-      if (answer === undefined) return { keys: [key] };
-      const { deleted } = decodeMessage("answer", etcdserverpb.DeleteRangeResponse, answer);
+      if (response === undefined) return { keys: [key] };
+      const { deleted } = decodeMessage("answer", etcdserverpb.DeleteRangeResponse, response);
       return { keys: [{ ...key, deleted: saturatingNumber(deleted) }] };
     },
   },
   "etcdserverpb.KV/Txn": {
     kind: (bytes) => (isReadOnlyTxn(decodeTxnRequest(bytes)) ? "read" : "write"),
-    describe: (bytes, answer) => {
+    describe: (bytes, response) => {
       const request = decodeTxnRequest(bytes);
-      if (answer !== undefined) {
-        return { keys: txnKeys(request, decodeMessage("answer", etcdserverpb.TxnResponse, answer)) };
+      if (response !== undefined) {
+        return { keys: txnKeys(request, decodeMessage("answer", etcdserverpb.TxnResponse, response)) };
       }
       const isBranchUnknown = request.success.length > 0 && request.failure.length > 0;
       return { keys: txnKeys(request, undefined), ...(isBranchUnknown && { details: { branch: "unknown" } }) };
@@ -143,12 +143,12 @@ const OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
   },
 
   "etcdserverpb.Lease/LeaseGrant": {
-    describe: (bytes, answer) => {
+    describe: (bytes, response) => {
       const { id, ttlSeconds } = decodeLeaseGrantRequest(bytes);
       const grantedId =
-        answer === undefined
+        response === undefined
           ? id
-          : signedId(decodeMessage("answer", etcdserverpb.LeaseGrantResponse, answer).ID);
+          : signedId(decodeMessage("answer", etcdserverpb.LeaseGrantResponse, response).ID);
       return { lease: hexId(grantedId), details: { ttlSeconds: String(ttlSeconds) } };
     },
   },

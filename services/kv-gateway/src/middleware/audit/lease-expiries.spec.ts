@@ -15,7 +15,7 @@ const expired = (id: number, index: number): ExpiredLeaseList["leases"][number] 
 describe("the audit of expired leases", () => {
   it("asks for those that it has not recorded, and says if the member has forgotten some", () => {
     const time = new VirtualTime();
-    const answers: (ExpiredLeaseList | undefined)[] = [
+    const responses: (ExpiredLeaseList | undefined)[] = [
       { leases: [expired(255, 3), expired(1, 5)], forgottenUpTo: 2 },
       undefined,
       { leases: [expired(2, 9)], forgottenUpTo: 7 },
@@ -27,7 +27,7 @@ describe("the audit of expired leases", () => {
       {
         expiredLeases: (_member, after, _timeoutMs, done) => {
           asked.push(after);
-          done(answers.shift());
+          done(responses.shift());
         },
       },
       () => memberId(1),

@@ -53,15 +53,15 @@ class Bench {
     outcome: CallOutcome,
     context: Partial<CallContext> = {},
   ): CallOutcome | undefined {
-    let answer: CallOutcome | undefined;
+    let response: CallOutcome | undefined;
     const method: ApiMethod = (_request, { observer }, done) => {
       observer?.identified(context.certifiedName ?? "");
       done(outcome);
       return undefined;
     };
     const whole: CallContext = { timeoutMs: 1, requireLeader: false, ...context };
-    this.audit.method(name, method)(request, whole, (given) => (answer = given));
-    return answer;
+    this.audit.method(name, method)(request, whole, (given) => (response = given));
+    return response;
   }
 }
 
@@ -124,8 +124,8 @@ describe("the audit of requests", () => {
     (site) => {
       const { SiteRequest, SiteResponse } = quorate.api.v1;
       const bench = new Bench();
-      const answer = ok(SiteResponse.encode({ site }).finish());
-      bench.call("quorate.api.v1.Sites/Switch", SiteRequest.encode({ site }).finish(), answer);
+      const response = ok(SiteResponse.encode({ site }).finish());
+      bench.call("quorate.api.v1.Sites/Switch", SiteRequest.encode({ site }).finish(), response);
       expect(bench.entries).toEqual([
         { operation: "Switch", details: { site, dryRun: "false" }, outcome: "ok" },
       ]);
@@ -169,13 +169,13 @@ describe("the audit of requests", () => {
       failure: [{ requestRange: { key: utf8("e") } }],
     }).finish();
     const responseTxn = { succeeded: true, responses: [{ responseDeleteRange: { deleted: 3 } }] };
-    const answer = (succeeded: boolean): CallOutcome => {
+    const respond = (succeeded: boolean): CallOutcome => {
       const responses = succeeded ? [{ responsePut: {} }, { responseTxn }] : [{ responseRange: {} }];
       return ok(etcdserverpb.TxnResponse.encode({ header, succeeded, responses }).finish());
     };
     const bench = new Bench();
-    bench.call("etcdserverpb.KV/Txn", request, answer(true));
-    bench.call("etcdserverpb.KV/Txn", request, answer(false));
+    bench.call("etcdserverpb.KV/Txn", request, respond(true));
+    bench.call("etcdserverpb.KV/Txn", request, respond(false));
     bench.call("etcdserverpb.KV/Txn", request, { kind: "failed", failure: unknownOutcome("timeout") });
     const compared = { do: "compare", key: "a" };
     const put = { do: "put", key: "b", lease: "ff" };
@@ -313,7 +313,7 @@ describe("the audit of requests", () => {
   ] as const)("records an election's observer that is served and then %s as %j", (code, outcomes) => {
     const bench = new Bench();
     bench.audit.stream("v3electionpb.Election/Observe", (_context, sink) => {
-      for (let answers = 0; answers < 2; answers += 1) sink.send(new Uint8Array(0));
+      for (let responses = 0; responses < 2; responses += 1) sink.send(new Uint8Array(0));
       sink.end(definite(code));
       return ENDED;
     })({ timeoutMs: 1, requireLeader: false }, { send: jest.fn(), end: jest.fn() } as unknown as StreamSink);

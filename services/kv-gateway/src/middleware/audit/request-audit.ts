@@ -45,7 +45,7 @@ export class RequestAudit {
         return void done({ kind: "failed", failure: definite("audit-log-behind") });
       const call = new AuditedCall(operation, context, this.dependencies);
       const pending = method(request, { ...context, observer: call }, (outcome) => {
-        call.answered(request, outcome);
+        call.onOutcome(request, outcome);
         done(outcome);
       });
       return pending && abandonable(pending, () => call.left(request));
@@ -64,9 +64,9 @@ export class RequestAudit {
       const call = new AuditedCall(streamed, context, this.dependencies);
       let firstRequest: Uint8Array | undefined;
       const audited: StreamSink = {
-        send: (answer, followingBytes) => {
+        send: (response, followingBytes) => {
           if (operation.streams === "endlessly") call.served(firstRequest ?? NO_REQUEST);
-          return sink.send(answer, followingBytes);
+          return sink.send(response, followingBytes);
         },
         sendShared: (shared) => sink.sendShared(shared),
         pause: () => sink.pause(),
@@ -169,7 +169,7 @@ class AuditedCall implements CallObserver {
     this.#record(() => ({ keys: [auditedKey("watch", range)] }), "read", result);
   }
 
-  answered(request: Uint8Array, outcome: CallOutcome): void {
+  onOutcome(request: Uint8Array, outcome: CallOutcome): void {
     if (outcome.kind === "failed") return this.ended(request, outcome.failure);
     if (this.#isFinished || this.operation.inParts === true) return;
     this.#isFinished = true;
@@ -203,14 +203,14 @@ class AuditedCall implements CallObserver {
    *
    * @param isComplete False if only the header of the response has arrived.
    */
-  #finish(request: Uint8Array, result: AuditResult, answer?: Uint8Array, isComplete = true): void {
+  #finish(request: Uint8Array, result: AuditResult, response?: Uint8Array, isComplete = true): void {
     if (this.#hasSentResponse && result.outcome !== "denied") return;
     const { kind, describe } = this.operation;
     this.#record(
-      () => describe?.(request, isComplete ? answer : undefined) ?? {},
+      () => describe?.(request, isComplete ? response : undefined) ?? {},
       typeof kind === "string" ? kind : () => kind(request),
       result,
-      answer,
+      response,
     );
   }
 
@@ -218,7 +218,7 @@ class AuditedCall implements CallObserver {
     describe: () => AuditedRequest,
     kind: AuditKind | (() => AuditKind),
     result: AuditResult,
-    answer?: Uint8Array,
+    response?: Uint8Array,
   ): void {
     const { operation, user } = this;
     const { filter } = this.dependencies;
@@ -229,7 +229,7 @@ class AuditedCall implements CallObserver {
         return;
       const request = describe();
       if (!filter.wantsKeys(request.keys)) return;
-      const revision = answer !== undefined && operation.hasHeader === true ? headerRevisionOf(answer) : 0;
+      const revision = response !== undefined && operation.hasHeader === true ? headerRevisionOf(response) : 0;
       this.#write(request, revision, result);
     } catch (error) {
       // A request that can't be decoded can't be described, and it had no effect.

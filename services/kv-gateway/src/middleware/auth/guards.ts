@@ -1,5 +1,5 @@
 import { DecodeError, type Permission } from "@quorate/protocol";
-import type { Abandonable, ApiMethod, CallContext, AnswerCallback } from "../../call/api-method";
+import type { Abandonable, ApiMethod, CallContext, ResponseCallback } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
@@ -27,7 +27,7 @@ interface GuardedRequest {
   readonly login: Login;
   readonly request: Uint8Array;
   readonly context: CallContext;
-  readonly done: AnswerCallback;
+  readonly done: ResponseCallback;
 }
 
 /** One call whose caller must be checked, which may take a request to a member. */

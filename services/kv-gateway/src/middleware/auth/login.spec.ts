@@ -15,7 +15,7 @@ import {
   type Permission,
   OPERATIONS,
 } from "@quorate/protocol";
-import type { NodeAnswer } from "@quorate/wire";
+import type { NodeResponse } from "@quorate/wire";
 import { ScriptedFanout } from "../../../../../libs/client/testing/scripted-fanout";
 import type { CallContext } from "../../call/api-method";
 import { natsMethods } from "../../front/nats/api-methods";
@@ -66,7 +66,7 @@ class Bench {
     this.acknowledged = applied;
     this.fanout.authVersion = authVersionOf(applied ?? ON);
     for (const node of this.parts.nodes)
-      node.read = ({ reads, serializable }): NodeAnswer | undefined => {
+      node.read = ({ reads, serializable }): NodeResponse | undefined => {
         const state = serializable ? this.applied : this.acknowledged;
         const bytes =
           state && quorate.internal.v1.AuthState.encode({ header: {}, state: encodeAuth(state) }).finish();
@@ -146,24 +146,24 @@ describe("a new watch", () => {
     ["an older state was restored", REVOKED, ON, ANN, "created"],
   ])(
     "is checked by what a majority knows, also on an open stream: %s",
-    (_what, before, after, context, answer) => {
+    (_what, before, after, context, response) => {
       const bench = new Bench(before);
       const { create, got } = bench.watch(context);
       got();
       bench.acknowledged = after;
       bench.fanout.authVersion = authVersionOf(after);
       create();
-      expect(got().at(-1)).toBe(answer);
+      expect(got().at(-1)).toBe(response);
     },
   );
 
   it("needs a majority only if the cluster has users", () => {
-    const answers = [NO_AUTH, changed(NO_AUTH, ...ROOT), ON].map((state) => {
+    const responses = [NO_AUTH, changed(NO_AUTH, ...ROOT), ON].map((state) => {
       const bench = new Bench(state);
       bench.acknowledged = undefined;
       return bench.watch(ANN).got(1100);
     });
-    expect(answers).toEqual([["created"], [], []]);
+    expect(responses).toEqual([["created"], [], []]);
   });
 
   it("shares its read with all others that wait, and no more requests are read meanwhile", async () => {
@@ -191,14 +191,14 @@ describe("a batch of the client library", () => {
     const request = encodeBatchRequest([
       { kind: "put", bytes: etcdserverpb.PutRequest.encode({ key }).finish() },
     ]);
-    let answers: unknown;
+    let responses: unknown;
     batch.call(
       request,
       ANN,
-      (outcome) => (answers = outcome.kind === "ok" && decodeBatchResponse(outcome.bytes)),
+      (outcome) => (responses = outcome.kind === "ok" && decodeBatchResponse(outcome.bytes)),
     );
     bench.time.advance(50);
-    expect(answers).toMatchObject([{ ok: true }]);
+    expect(responses).toMatchObject([{ ok: true }]);
   });
 
   describe.each([

@@ -28,11 +28,11 @@ describe("ConnectionLimits", () => {
       (limit) => void reached.push(limit),
       time,
     );
-    const answer = (socket: Socket): void => {
+    const respond = (socket: Socket): void => {
       socket.on("error", () => undefined).on("end", () => socket.end());
       socket.on("data", () => socket.write("served")).resume();
     };
-    port = await testPort({ http1: answer, http2: answer }, { ...options, limits });
+    port = await testPort({ http1: respond, http2: respond }, { ...options, limits });
   }
 
   function client(localAddress = LOCALHOST): Socket {
@@ -44,8 +44,8 @@ describe("ConnectionLimits", () => {
 
   async function ask(socket: Socket): Promise<string> {
     socket.write("GET / HTTP/1.1\r\n\r\n");
-    const [answer] = (await once(socket, "data")) as [Buffer];
-    return answer.toString().split("\r\n")[0]!;
+    const [response] = (await once(socket, "data")) as [Buffer];
+    return response.toString().split("\r\n")[0]!;
   }
 
   afterEach(() => {
@@ -63,9 +63,9 @@ describe("ConnectionLimits", () => {
     expect([limits.count, reached]).toEqual([2, ["connections"]]);
     first.destroy();
     await once(first, "close");
-    let answer = "";
+    let response = "";
     // The server hears of the end a moment later than its client.
-    while (answer !== "served") answer = await ask(client());
+    while (response !== "served") response = await ask(client());
     expect(limits.count).toBe(2);
   });
 
@@ -74,8 +74,8 @@ describe("ConnectionLimits", () => {
     await ask(client());
     const socket = client();
     socket.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
-    const [answer] = (await once(socket, "data")) as [Buffer];
-    expect([answer[3], answer.subarray(17).toString()]).toEqual([7, "too many connections"]);
+    const [response] = (await once(socket, "data")) as [Buffer];
+    expect([response[3], response.subarray(17).toString()]).toEqual([7, "too many connections"]);
     const session = connectHttp2(port.url);
     await expect(once(session, "connect").then(() => once(session, "remoteSettings"))).rejects.toThrow();
   });

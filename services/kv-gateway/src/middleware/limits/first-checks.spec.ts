@@ -25,12 +25,12 @@ describe("the first checks", () => {
   });
 
   it("end a call that meets a bug with an unknown outcome, and only once", () => {
-    let answerLater = (): void => undefined;
+    let respondLater = (): void => undefined;
     const result = call((_request, _context, done) => {
-      answerLater = () => done({ kind: "ok", bytes: new Uint8Array(0) });
+      respondLater = () => done({ kind: "ok", bytes: new Uint8Array(0) });
       return fails();
     }, 10);
-    answerLater();
+    respondLater();
     expect(result).toMatchObject({
       outcomes: [{ failure: { code: "internal", unknownOutcome: true } }],
       bugs: [BUG],

@@ -24,7 +24,7 @@ export function withinMemory(name: string, method: StreamMethod, memory: ClientM
       isOpen = false;
     };
     const call = method(context, {
-      send: (answer, followingBytes) => sink.send(answer, followingBytes),
+      send: (response, followingBytes) => sink.send(response, followingBytes),
       sendShared: (shared) => sink.sendShared(shared),
       pause: () => sink.pause(),
       resume: () => sink.resume(),

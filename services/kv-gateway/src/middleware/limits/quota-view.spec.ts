@@ -21,7 +21,7 @@ class Bench {
   readonly time = new VirtualTime();
   readonly view = new QuotaView(1000, this.time, { tell: (call) => void this.reads.push(call) });
 
-  answer(quotas: QuotaDefinition[], next = EMPTY_BYTES): void {
+  respond(quotas: QuotaDefinition[], next = EMPTY_BYTES): void {
     this.reads.shift()!.succeed(quorate.api.v1.QuotaListResponse.encode({ quotas, next }).finish());
   }
 
@@ -41,8 +41,8 @@ describe("a gateway's view of quotas", () => {
     bench.view.heard(digestOf(A, ANN));
     bench.reads.shift()!.fail(definite("timeout"));
     bench.view.heard(digestOf(A, ANN));
-    bench.answer([A], utf8("next"));
-    bench.answer([ANN]);
+    bench.respond([A], utf8("next"));
+    bench.respond([ANN]);
     bench.view.heard(digestOf(A, ANN));
     expect([bench.names, bench.reads]).toEqual([["a", "ann"], []]);
     bench.view.heard(digestOf(rated("a", 2), ANN));
@@ -52,7 +52,7 @@ describe("a gateway's view of quotas", () => {
   it("pauses after it has read thousands", () => {
     const bench = new Bench();
     bench.view.heard(1);
-    bench.answer(Array.from({ length: 2000 }, (_none, at) => rated(`${at}`)));
+    bench.respond(Array.from({ length: 2000 }, (_none, at) => rated(`${at}`)));
     bench.view.heard(2);
     expect(bench.reads).toEqual([]);
     bench.time.advance(300);
@@ -65,7 +65,7 @@ describe("a gateway's view of quotas", () => {
     bench.view.heard(digestOf(A));
     bench.view.changed(B);
     bench.view.changed({ ...A, limits: {} });
-    bench.answer([A]);
+    bench.respond([A]);
     bench.view.heard(digestOf(B));
     expect([bench.names, bench.reads]).toEqual([["b"], []]);
   });

@@ -12,7 +12,7 @@ const contextOf = (user: string, port: number): CallContext => ({
   caller: { user, revision: undefined, since: undefined },
   client: { protocol: "grpc", address: `10.0.0.1:${port}` },
 });
-const answer: ApiMethod = (bytes, _context, done) => void done({ kind: "ok", bytes });
+const respond: ApiMethod = (bytes, _context, done) => void done({ kind: "ok", bytes });
 
 describe("RequestRates", () => {
   const reached: string[] = [];
@@ -39,7 +39,7 @@ describe("RequestRates", () => {
 
   it("refuse the requests of one user above the rate, over all its connections", () => {
     const time = new VirtualTime();
-    const put = rates(2, 0, time).method(PUT, answer);
+    const put = rates(2, 0, time).method(PUT, respond);
     expect([1, 2, 3].map((port) => ask(put, contextOf("ann", port)))).toEqual([0, 0, 500]);
     expect(ask(put, contextOf("bob", 1))).toBe(0);
     time.advance(500);
@@ -47,7 +47,7 @@ describe("RequestRates", () => {
   });
 
   it("refuse the requests over one connection above the rate, whoever sends them", () => {
-    const put = rates(0, 1).method(PUT, answer);
+    const put = rates(0, 1).method(PUT, respond);
     expect([ask(put, contextOf("ann", 1)), ask(put, contextOf("bob", 1))]).toEqual([0, 1000]);
     expect([ask(put, contextOf("ann", 2)), reached]).toEqual([0, ["connection-requests"]]);
   });
@@ -63,7 +63,7 @@ describe("RequestRates", () => {
     type Operations = etcdserverpb.RequestOp.$Properties[];
     const passes = (name: string, success: Operations = [], failure: Operations = []): boolean => {
       const done = jest.fn<void, [CallOutcome]>();
-      limits.method(name, answer)(
+      limits.method(name, respond)(
         etcdserverpb.TxnRequest.encode({ success, failure }).finish(),
         contextOf("ann", 1),
         done,
@@ -86,8 +86,8 @@ describe("RequestRates", () => {
   });
 
   it("leave alone what isn't limited", () => {
-    expect(rates(0, 0).method("etcdserverpb.KV/DeleteRange", answer)).toBe(answer);
-    expect(rates(1, 1).method("etcdserverpb.Lease/LeaseKeepAlive", answer)).toBe(answer);
+    expect(rates(0, 0).method("etcdserverpb.KV/DeleteRange", respond)).toBe(respond);
+    expect(rates(1, 1).method("etcdserverpb.Lease/LeaseKeepAlive", respond)).toBe(respond);
     const watch = jest.fn();
     expect(rates(1, 1).stream("etcdserverpb.Watch/Watch", watch)).toBe(watch);
   });

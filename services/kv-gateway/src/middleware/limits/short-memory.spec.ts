@@ -105,7 +105,7 @@ describe("SlowReaders", () => {
     const clock = new VirtualTime();
     let isOpen = true;
     const connection = Object.assign(new EventEmitter(), { destroy: () => (isOpen = false) });
-    new SlowReaders({ memory, answers: { hasWaiting }, clock, limitReached: () => undefined }).add(
+    new SlowReaders({ memory, largeResponses: { hasWaiting }, clock, limitReached: () => undefined }).add(
       connection,
       {
         get unsentBytes() {
@@ -133,7 +133,7 @@ describe("SlowReaders", () => {
     const connection = Object.assign(new EventEmitter(), { destroy: jest.fn() });
     const readers = new SlowReaders({
       memory,
-      answers: { hasWaiting: false },
+      largeResponses: { hasWaiting: false },
       clock,
       limitReached: () => undefined,
     });

@@ -9,7 +9,7 @@ export interface ReaderConnection {
 
 export interface SlowReadersDependencies {
   readonly memory: MemoryPressure;
-  readonly answers: { readonly hasWaiting: boolean };
+  readonly largeResponses: { readonly hasWaiting: boolean };
   readonly clock: Clock;
   readonly limitReached: LimitListener;
 }
@@ -69,7 +69,7 @@ export class SlowReaders {
   }
 
   readonly #check = (): void => {
-    const { memory, answers: largeResponses, clock, limitReached } = this.dependencies;
+    const { memory, largeResponses, clock, limitReached } = this.dependencies;
     const wasNeeded = this.#wasNeeded;
     this.#wasNeeded = memory.isShort || largeResponses.hasWaiting;
     this.#timer = this.#wasNeeded

@@ -88,7 +88,7 @@ export class StreamPacer {
       return false;
     };
     return {
-      send: (answer, followingBytes) => sent(answer.length, sink.send(answer, followingBytes)),
+      send: (response, followingBytes) => sent(response.length, sink.send(response, followingBytes)),
       sendShared: (shared) =>
         sent(shared.left > 0 ? shared.left * shared.nextLength : 0, sink.sendShared(shared)),
       pause: () => sink.pause(),

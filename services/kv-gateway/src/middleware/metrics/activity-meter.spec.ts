@@ -73,7 +73,7 @@ describe("ActivityMeter", () => {
     put("quick/1", "host:1");
     const waiting = begin("slow/1", "host:2");
     clock.advance(300);
-    waiting.attempt = { sentAt: clock.now(), trace: undefined, answerHeaders: undefined };
+    waiting.attempt = { sentAt: clock.now(), trace: undefined, responseHeaders: undefined };
     waiting.succeed(utf8(""));
     begin("full/1", "host:2").fail(definite("quota-exceeded"));
     begin("full/1", "host:2").fail(definite("too-many-requests"));
@@ -127,7 +127,7 @@ describe("ActivityMeter", () => {
     call.attempt = {
       sentAt: clock.now(),
       trace: undefined,
-      answerHeaders: waitHeaders({ disk: 150, apply: 10 }),
+      responseHeaders: waitHeaders({ disk: 150, apply: 10 }),
     };
     clock.advance(170);
     call.succeed(utf8(""));

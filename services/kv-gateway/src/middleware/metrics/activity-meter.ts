@@ -219,7 +219,7 @@ export class ActivityMeter implements CallListener {
 function describeSlowRequest(call: RoutedCall, now: number): Omit<SlowRequest, "secondsAgo"> {
   const { startedAt, attempt } = call;
   const sentAt = attempt?.sentAt ?? now;
-  const inMember = memberWaitsOf(attempt?.answerHeaders);
+  const inMember = memberWaitsOf(attempt?.responseHeaders);
   const networkMs = Object.values(inMember).reduce((remainingMs, ms) => remainingMs - ms, now - sentAt);
   return {
     operation: operationOf(call),

@@ -1,5 +1,5 @@
 import type { StreamSink } from "../../call/stream-method";
-import { AnswerParts } from "../../call/answer-parts";
+import { PartFetcher } from "../../call/answer-parts";
 import { SharedMessages } from "@quorate/grpc";
 import { Counter } from "@quorate/telemetry";
 import { countedMethod, countedStream, MessageMeter } from "./message-meter";
@@ -21,7 +21,7 @@ function build() {
 describe("countedMethod", () => {
   it("counts a request and its response, also if the rest of that comes in parts", () => {
     const { meter, counted } = build();
-    const parts = Object.create(AnswerParts.prototype, { counters: { value: [] } }) as AnswerParts;
+    const parts = Object.create(PartFetcher.prototype, { counters: { value: [] } }) as PartFetcher;
     const method = countedMethod((_request, _context, done) => {
       done({ kind: "ok", bytes: new Uint8Array(5), parts });
       return undefined;

@@ -43,9 +43,9 @@ export function countedMethod(method: ApiMethod, meter: MessageMeter): ApiMethod
 export function countedStream(method: StreamMethod, meter: MessageMeter): StreamMethod {
   return (context, sink) => {
     const call = method(context, {
-      send: (answer, followingBytes = 0) => {
-        meter.sent(answer.length, followingBytes === 0 ? 1 : 0);
-        return sink.send(answer, followingBytes);
+      send: (response, followingBytes = 0) => {
+        meter.sent(response.length, followingBytes === 0 ? 1 : 0);
+        return sink.send(response, followingBytes);
       },
       sendShared: (shared) => {
         const { left, takenBytes } = shared;

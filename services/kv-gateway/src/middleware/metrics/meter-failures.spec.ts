@@ -27,7 +27,7 @@ describe("a bug in a meter", () => {
       "put",
     );
     const done = jest.fn();
-    metered((_request, _context, answer) => void answer(OK), meter)(EMPTY_BYTES, CONTEXT, done);
+    metered((_request, _context, respond) => void respond(OK), meter)(EMPTY_BYTES, CONTEXT, done);
     expect(done.mock.calls).toEqual([[OK]]);
     expect(failed).toHaveBeenCalledTimes(1);
   });

@@ -126,7 +126,7 @@ function withTrace(trace: CallTrace, context: CallContext): CallContext {
 function tracedMethod(span: ServerSpan, method: ApiMethod): ApiMethod {
   return (request, context, done) => {
     const pending = method(request, withTrace(span, context), (outcome) => {
-      span.answered(request, outcome);
+      span.endWithOutcome(request, outcome);
       if (outcome.kind !== "failed") return done(outcome);
       done({ ...outcome, failure: { ...outcome.failure, traceparent: span.context } });
     });
@@ -150,9 +150,9 @@ function withEndListener(
 ): StreamSink {
   let isFirst = true;
   return {
-    send: (answer, followingBytes) => {
+    send: (response, followingBytes) => {
       isFirst = false;
-      return sink.send(answer, followingBytes);
+      return sink.send(response, followingBytes);
     },
     sendShared: (shared) => sink.sendShared(shared),
     pause: () => sink.pause(),

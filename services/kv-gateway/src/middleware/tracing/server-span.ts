@@ -69,7 +69,7 @@ export class ServerSpan implements CallTrace {
     });
   }
 
-  answered(request: Uint8Array, outcome: CallOutcome): void {
+  endWithOutcome(request: Uint8Array, outcome: CallOutcome): void {
     if (outcome.kind === "ok" || !TOO_COSTLY_TO_DECODE.has(outcome.failure.code)) this.received(request);
     if (outcome.kind === "failed") return this.end(outcome.failure);
     const { kind, hasHeader } = DESCRIBED_OPERATIONS[this.operation.method]!;

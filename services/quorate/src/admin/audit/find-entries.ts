@@ -2,7 +2,7 @@ import { entryMatcher, type AuditEntry, type AuditQuery } from "@quorate/kv-gate
 import type { AuditSource } from "./sources";
 import { deletingEnds, leasesIn } from "./lease-ends";
 
-export interface AuditAnswer {
+export interface AuditQueryResult {
   /** The matching entries, oldest first. */
   readonly entries: readonly AuditEntry[];
   /** The LeaseGrant entries among them, by lease id. */
@@ -14,7 +14,7 @@ export interface AuditAnswer {
 const HISTORY_MAX = 100_000;
 
 /** Finds the entries that match a query. A query for keys also finds the lease expiries and revocations that deleted them. */
-export async function findEntries(query: AuditQuery, source: AuditSource): Promise<AuditAnswer> {
+export async function findEntries(query: AuditQuery, source: AuditSource): Promise<AuditQueryResult> {
   const { key, prefix } = query;
   if (key === undefined && prefix === undefined) {
     const { entries, warnings } = await source(query);
@@ -40,7 +40,7 @@ function toResult(
   entries: readonly AuditEntry[],
   { limit }: AuditQuery,
   warnings: readonly string[],
-): AuditAnswer {
+): AuditQueryResult {
   const sorted = [...entries].sort((a, b) => (a.time < b.time ? -1 : a.time > b.time ? 1 : a.n - b.n));
   const grants = new Map(
     sorted.flatMap((entry) =>

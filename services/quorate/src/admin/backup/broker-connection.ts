@@ -79,7 +79,7 @@ export class BrokerConnection implements AsyncDisposable {
    */
   async status(storeFlag?: "--from" | "--target"): Promise<AgentStatus> {
     const { timeoutMs } = this;
-    const answer = new Promise<AgentStatus>((resolve, reject) => {
+    const response = new Promise<AgentStatus>((resolve, reject) => {
       this.transport.request(this.subjects.api("backup", "status"), EMPTY_BYTES, { timeoutMs }, (result) => {
         if (result.kind === "answer") return resolve(JSON.parse(textOf(result.payload)) as AgentStatus);
         const reason =
@@ -92,7 +92,7 @@ export class BrokerConnection implements AsyncDisposable {
         );
       });
     });
-    return await this.denied.orResultOf(answer);
+    return await this.denied.orResultOf(response);
   }
 
   /**

@@ -21,7 +21,7 @@ const state = {
 };
 
 function member(id: number, status: Partial<MemberStatus> | string = {}, isLearner = false): ExaminedMember {
-  const answered: MemberStatus = {
+  const responded: MemberStatus = {
     ...{ memberId: BigInt(id), clusterId: 9n, leaderId: 1n, revision: 50, term: 2 },
     ...{ raftIndex: 5000, appliedIndex: 5000, sizeBytes: GIB, usedBytes: GIB, quotaBytes: 8 * GIB },
     ...{ version: "3.6.4", storageVersion: "3.6.0+quorate.6", isLearner, errors: [] },
@@ -29,7 +29,7 @@ function member(id: number, status: Partial<MemberStatus> | string = {}, isLearn
   };
   return {
     member: { id: BigInt(id), name: `m${id}`, isLearner, peerUrls: [], clientUrls: [`http://m${id}:2379`] },
-    status: typeof status === "string" ? undefined : answered,
+    status: typeof status === "string" ? undefined : responded,
     silence: typeof status === "string" ? status : undefined,
   };
 }

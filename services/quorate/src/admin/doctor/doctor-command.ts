@@ -34,7 +34,7 @@ import {
   overviewAt,
   secondClusterProblem,
   statusAt,
-  type Answer,
+  type StatusProbe,
 } from "./other-members";
 import { securityFindings, checkServedCertificates } from "./security";
 
@@ -44,7 +44,7 @@ interface Survey {
   readonly status: MemberStatus | undefined;
   /** The cluster overview. etcd has none. */
   readonly overview: Overview | undefined;
-  readonly answers: readonly Answer[];
+  readonly probes: readonly StatusProbe[];
 }
 
 /** `quorate doctor`: examines a running cluster. */
@@ -61,7 +61,7 @@ export function doctorCommand(): Command {
           status?.leaderId !== 0n && (overview === undefined || situationOf(overview).hasLeader);
         const listed = hasLeader ? await client.members() : undefined;
         const probes = await probeMembers(listed ?? overview?.members ?? [], flags, overview);
-        const survey = { status, overview, answers: probes };
+        const survey = { status, overview, probes };
         const [clusterFindings, splitBrain, keptWrites] = await Promise.all([
           listed ? examine(client, listed, survey, flags, connection) : leaderlessFindings(survey),
           status &&
@@ -92,7 +92,7 @@ function probeMembers(
   members: readonly Pick<Member, "clientUrls">[],
   flags: OutputFlags,
   overview: Overview | undefined,
-): Promise<Answer[]> {
+): Promise<StatusProbe[]> {
   const endpoints = endpointFlagsOf(flags, process.env)?.endpoints.split(",") ?? [];
   const urls = new Set([
     ...members.map(({ clientUrls }) => clientUrls.join()),
@@ -102,7 +102,7 @@ function probeMembers(
 }
 
 /** Returns the findings for a connected member that sees no leader. The other members may have one. Then nothing is wrong with them, and `quorate recover` would cause a split brain. */
-function leaderlessFindings({ status: ownStatus, overview, answers: probes }: Survey): Finding[] {
+function leaderlessFindings({ status: ownStatus, overview, probes }: Survey): Finding[] {
   if (overview === undefined) return [noLeaderProblem()];
   const { hasLeader } = situationOf(overview);
   const membersWithLeader = overview.members.filter(({ role, state, clientUrls }) => {
@@ -198,7 +198,7 @@ async function isAuthEnabled(client: QuorateClient): Promise<boolean | undefined
   }
 }
 
-function examineMember(member: Member, { answers: probes, status: ownStatus, overview }: Survey): ExaminedMember {
+function examineMember(member: Member, { probes, status: ownStatus, overview }: Survey): ExaminedMember {
   const { status, silence: failure, needsTlsFiles } =
     probes.find(({ url }) => url === member.clientUrls.join()) ?? {};
   // A gateway without a home member answers for the leader.

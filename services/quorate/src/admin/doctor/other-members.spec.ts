@@ -29,8 +29,8 @@ describe("a response at a member's client address", () => {
   const recoveredAt = (index: number): Overview =>
     overview("3", [{ clusterId: "8" }, { clusterId: "9", mark: 1, fork: { term: 2, index, revision: 5 } }]);
   const judge = async (status: MemberStatus, seen: Overview, ownAgain = own.overview) => {
-    const answers = [{ url: "a", status, silence: undefined }];
-    return (await secondClusterProblem(own, answers, (url) => Promise.resolve(url ? seen : ownAgain)))?.text;
+    const responses = [{ url: "a", status, silence: undefined }];
+    return (await secondClusterProblem(own, responses, (url) => Promise.resolve(url ? seen : ownAgain)))?.text;
   };
 
   it.each<readonly [string, MemberStatus, Overview, string]>([

@@ -10,7 +10,7 @@ import { runningCopy } from "../running-copy";
 import { shakeHands } from "./handshake";
 
 /** The result of a status request to a client address. */
-export interface Answer {
+export interface StatusProbe {
   readonly url: string;
   readonly status: MemberStatus | undefined;
   /** Why there is no status. */
@@ -39,7 +39,7 @@ export async function statusAt(
   url: string,
   flags: ConnectionFlags,
   overview: Overview | undefined,
-): Promise<Answer> {
+): Promise<StatusProbe> {
   if (lacksClientCertificate(url, flags, overview))
     return { url, status: undefined, silence: `${url} demands a client certificate`, needsTlsFiles: true };
   const untrusted = await whyUntrusted(url, flags);
@@ -84,13 +84,13 @@ const RELATION_TEXTS: Readonly<Record<Relation, string>> = {
  */
 export async function secondClusterProblem(
   connected: { readonly status: MemberStatus; readonly overview: Overview | undefined },
-  probes: readonly Answer[],
+  probes: readonly StatusProbe[],
   overviewOf: (url?: string) => Promise<Overview | undefined>,
 ): Promise<Problem | undefined> {
   const { clusterId, leaderId, term } = connected.status;
   const ownCopy = runningCopy(connected.status, connected.overview);
   const ownLeader = leaderWithMajority(connected.overview);
-  const describeConflict = async ({ url, status }: Answer): Promise<string | undefined> => {
+  const describeConflict = async ({ url, status }: StatusProbe): Promise<string | undefined> => {
     if (status === undefined) return undefined;
     // An overview is expensive, and a member with the same leader in the same term is very unlikely to be in another cluster.
     if (status.clusterId === clusterId && status.leaderId === leaderId && status.term === term)

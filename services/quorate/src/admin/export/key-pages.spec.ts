@@ -17,7 +17,7 @@ class Store {
 
   constructor(
     private readonly sizes: readonly number[],
-    private readonly answerBytesMax: number,
+    private readonly responseBytesMax: number,
   ) {}
 
   range = (range: KeyRange, { limit = 0, revision = 0 }: RangeOptions = {}): Promise<RangeResult> => {
@@ -36,7 +36,7 @@ class Store {
       })
       .filter(({ key }) => compareBytes(key, range.start) >= 0);
     const keyValues = all.slice(0, limit);
-    if (keyValues.reduce((sum, { value }) => sum + value.length, 0) > this.answerBytesMax)
+    if (keyValues.reduce((sum, { value }) => sum + value.length, 0) > this.responseBytesMax)
       return Promise.reject(new QuorateError("RESOURCE_EXHAUSTED", "the answer is too large", "definite"));
     const header = { clusterId: 1n, memberId: 2n, revision: this.revision, term: 3 };
     const more = keyValues.length < all.length;

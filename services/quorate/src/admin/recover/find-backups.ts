@@ -12,7 +12,7 @@ import {
   type Manifest,
 } from "@quorate/backup";
 import { hideQuotedCredentials, messageOf, parseHexId, pushAll } from "@quorate/base";
-import { BACKUP, withName, type SurveyAnswer } from "@quorate/lifecycle";
+import { BACKUP, withName, type SurveyResponse } from "@quorate/lifecycle";
 import type { ClusterIdentity } from "@quorate/lineage";
 import { anchorOf, dataPlaceAt } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
@@ -28,7 +28,7 @@ export type BackupFlags = Partial<
   Pick<BackupChoice, "from" | "clusterOf" | "history" | "backup" | "encryptionKeyFile">
 >;
 
-export interface FoundBackup extends SurveyAnswer {
+export interface FoundBackup extends SurveyResponse {
   readonly point?: OpenRestorePoint;
 }
 

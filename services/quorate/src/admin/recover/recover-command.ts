@@ -3,7 +3,7 @@ import { pause } from "@quorate/base";
 import {
   BACKUP,
   planRecovery,
-  type RecoveryAnswers,
+  type RecoveryResponses,
   type RecoveryFacts,
   type RecoveryQuestion,
   type RecoveryStep,
@@ -136,7 +136,7 @@ class RecoveryRunner {
           : countOf("--bump-revision", flags.bumpRevision, RESTORED_REVISION_MAX),
     };
     const revisionAfter = (newest: number): number => revisionAfterFailover(newest, Date.now());
-    let gathered: Pick<RecoveryFacts, "answers" | "confirmed"> = { answers: {} };
+    let gathered: Pick<RecoveryFacts, "responses" | "confirmed"> = { responses: {} };
     for (;;) {
       const step: RecoveryStep = planRecovery({
         ...gathered,
@@ -146,10 +146,10 @@ class RecoveryRunner {
       });
       this.#show(step);
       if (step.kind === "ask")
-        gathered = { ...gathered, answers: { ...gathered.answers, ...(await this.#gather(step.question)) } };
+        gathered = { ...gathered, responses: { ...gathered.responses, ...(await this.#gather(step.question)) } };
       else if (step.kind === "confirm") {
         if (flags.yes !== true) await confirm(PROMPTS[step.plan.kind]);
-        gathered = { answers: {}, confirmed: step.plan };
+        gathered = { responses: {}, confirmed: step.plan };
       } else return await this.#runFinalStep(step);
     }
   }
@@ -160,7 +160,7 @@ class RecoveryRunner {
     for (const printed of [survey, plan]) if (printed !== undefined) this.#alreadyPrinted.add(printed);
   }
 
-  async #gather(question: RecoveryQuestion): Promise<RecoveryAnswers> {
+  async #gather(question: RecoveryQuestion): Promise<RecoveryResponses> {
     switch (question.about) {
       case "survey":
         return { survey: await this.#survey() };

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { basename, join, relative } from "node:path";
 import { messageOf } from "@quorate/base";
-import type { MemberRecord, SurveyAnswer } from "@quorate/lifecycle";
+import type { MemberRecord, SurveyResponse } from "@quorate/lifecycle";
 import {
   dataPlaceAt,
   formerNodeDirectories,
@@ -10,7 +10,7 @@ import {
   replacedNodeDirectories,
   quarantinedIn,
 } from "@quorate/member-folder";
-import { answerOfCopy, openMemberCopy, writtenAtIn, type StoppedAnswer } from "@quorate/raft-node";
+import { surveyFromCopy, openMemberCopy, writtenAtIn, type StoppedMemberSurvey } from "@quorate/raft-node";
 
 /**
  * Reads the data of a stopped member, without changing them.
@@ -21,19 +21,19 @@ export async function readStopped(
   nodeDir: string,
   folder: string,
   record: MemberRecord,
-): Promise<StoppedAnswer> {
+): Promise<StoppedMemberSurvey> {
   await using copy = await openMemberCopy(nodeDir, join(folder, "recovery.look"));
-  return answerOfCopy(copy, record, { where: nodeDir, folder, writtenAt: writtenAtIn(nodeDir, copy) });
+  return surveyFromCopy(copy, record, { where: nodeDir, folder, writtenAt: writtenAtIn(nodeDir, copy) });
 }
 
 /** Reads the quarantined data in a data directory. They are all that is left if the data that replace them are lost too early. */
-export async function readQuarantined(folder: string): Promise<SurveyAnswer[]> {
+export async function readQuarantined(folder: string): Promise<SurveyResponse[]> {
   const nodeDirs = [
     dataPlaceAt(folder).nodeDir,
     ...formerNodeDirectories(folder),
     ...replacedNodeDirectories(folder),
   ];
-  const results: SurveyAnswer[] = [];
+  const results: SurveyResponse[] = [];
   for (const directory of [...nodeDirs.slice(1), ...nodeDirs.filter(existsSync).flatMap(quarantinedIn)]) {
     const relativePath = relative(folder, directory).replace(/\/member$/, "");
     try {

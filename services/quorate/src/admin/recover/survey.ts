@@ -5,7 +5,7 @@ import { EMPTY_BYTES, hexId, hideCredentials, maxOf, messageOf, pushAll } from "
 import {
   ageText,
   mostUpToDateFirst,
-  joinAnswers,
+  buildSurvey,
   membersToAsk,
   recordedFacts,
   type FoundData,
@@ -13,14 +13,14 @@ import {
   type KnownMember,
   type MemberRecord,
   type Survey,
-  type SurveyAnswer,
+  type SurveyResponse,
 } from "@quorate/lifecycle";
 import { decodeRetiredCopy, RETIRED_COPY, lockHolder, memberLogin } from "@quorate/member";
 import { anchorOf, dataPlaceAt, hasBegun, LOG_DIRECTORY } from "@quorate/member-folder";
 import { parseListenUrl, socketPathOf } from "@quorate/options";
-import { answerOfStatus, askForSurvey } from "@quorate/raft-node";
+import { surveyFromStatus, askForSurvey } from "@quorate/raft-node";
 import { StorageFormatError, StorageFullError } from "@quorate/storage";
-import { answerTo } from "@quorate/transport";
+import { requestOnce } from "@quorate/transport";
 import { decodeNodeStatus, type NodeStatus } from "@quorate/wire";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { withClient } from "../../connection/connection";
@@ -36,15 +36,15 @@ const SURVEY_TIMEOUT_MS = 8000;
 /**
  * Finds all copies of the cluster's data. It reads the local directories, queries the members that their brokers reach, and then all other members at their addresses. Nothing is changed.
  *
- * @param ignoresOthers See {@link joinAnswers}.
+ * @param ignoresOthers See {@link buildSurvey}.
  */
 export async function survey(
   folders: readonly string[],
-  backups: readonly SurveyAnswer[],
+  backups: readonly SurveyResponse[],
   flags: ConnectionFlags,
   ignoresOthers: boolean,
 ): Promise<Survey> {
-  const inUse: SurveyAnswer[] = [];
+  const inUse: SurveyResponse[] = [];
   const empty: Gap[] = [];
   for (const folder of folders) {
     const results = await surveyDirectory(folder, flags);
@@ -55,18 +55,18 @@ export async function survey(
         why: existsSync(folder) ? "no member has data in use there" : "it doesn't exist",
       });
   }
-  const quarantined: SurveyAnswer[] = [];
+  const quarantined: SurveyResponse[] = [];
   for (const folder of folders) pushAll(quarantined, await readQuarantined(folder));
   const localCopy = inUse.find(({ members }) => members?.length)?.copy;
   // With shared brokers, no member listens at a peer URL. Those brokers have been queried already.
   const usesSharedBrokers = localCopy?.folder !== undefined && memberLogin(localCopy.folder) === undefined;
-  const queryMember = async (member: KnownMember): Promise<SurveyAnswer> =>
+  const queryMember = async (member: KnownMember): Promise<SurveyResponse> =>
     usesSharedBrokers
       ? { gap: { name: member.name, memberId: member.id, why: "it doesn't answer at the brokers" } }
       : ((await queryRetiredCopy(member, folders)) ?? (await queryAtAddresses(member, flags)));
-  const answers = { inUse, backups, quarantined };
-  pushAll(inUse, await Promise.all(membersToAsk(answers).map(queryMember)));
-  const joined = joinAnswers(answers, ignoresOthers);
+  const responses = { inUse, backups, quarantined };
+  pushAll(inUse, await Promise.all(membersToAsk(responses).map(queryMember)));
+  const joined = buildSurvey(responses, ignoresOthers);
   return { ...joined, gaps: [...joined.gaps, ...empty] };
 }
 
@@ -85,7 +85,7 @@ export function surveyLines({ copies, gaps }: Survey): string[] {
   ];
 }
 
-async function surveyDirectory(folder: string, flags: ConnectionFlags): Promise<SurveyAnswer[]> {
+async function surveyDirectory(folder: string, flags: ConnectionFlags): Promise<SurveyResponse[]> {
   const dataDir = dataPlaceAt(folder);
   const { nodeDir } = dataDir;
   if (!hasBegun(nodeDir)) return [];
@@ -116,10 +116,10 @@ async function surveyDirectory(folder: string, flags: ConnectionFlags): Promise<
           gap: { name, memberId, why: `process ${lockHolderPid} uses ${folder}, and doesn't answer`, mayRun: true },
         },
       ];
-    const { copy, ...answer } = answerOfStatus(ownStatus, record, folder);
+    const { copy, ...response } = surveyFromStatus(ownStatus, record, folder);
     return [
-      { ...answer, copy: { ...copy, writtenAt: memberSurvey?.writtenAt } },
-      ...peerStatuses.map((status) => answerOfStatus(status, record, undefined)),
+      { ...response, copy: { ...copy, writtenAt: memberSurvey?.writtenAt } },
+      ...peerStatuses.map((status) => surveyFromStatus(status, record, undefined)),
     ];
   }
   try {
@@ -156,16 +156,16 @@ function mayBeIntact(error: unknown): boolean {
 }
 
 async function querySharedBrokers(
-  { copy, cluster, members = [] }: SurveyAnswer & { readonly copy: FoundData; readonly cluster: string },
+  { copy, cluster, members = [] }: SurveyResponse & { readonly copy: FoundData; readonly cluster: string },
   record: MemberRecord,
   flags: ConnectionFlags,
-): Promise<SurveyAnswer[]> {
+): Promise<SurveyResponse[]> {
   const others = members.flatMap(({ id }) => (id === copy.memberId ? [] : id));
   if (others.length === 0) return [];
   try {
     const statuses = await requestNodeStatuses({ ...flags, cluster }, others);
     // A member of a successor cluster still responds under its old id.
-    return statuses.map((status) => answerOfStatus(status, record, undefined));
+    return statuses.map((status) => surveyFromStatus(status, record, undefined));
   } catch (error) {
     return [
       {
@@ -178,28 +178,28 @@ async function querySharedBrokers(
 async function requestNodeStatuses(login: ConnectionFlags, members: readonly bigint[]): Promise<NodeStatus[]> {
   await using broker = await BrokerConnection.open(login);
   const requestStatus = (member: bigint): Promise<Uint8Array | undefined> =>
-    answerTo(broker.transport, broker.subjects.node(member, "status"), EMPTY_BYTES, REQUEST_TIMEOUT_MS);
-  const answers = await broker.denied.orResultOf(Promise.all(members.map(requestStatus)));
-  return answers.flatMap((answer) => (answer === undefined ? [] : decodeNodeStatus(answer)));
+    requestOnce(broker.transport, broker.subjects.node(member, "status"), EMPTY_BYTES, REQUEST_TIMEOUT_MS);
+  const responses = await broker.denied.orResultOf(Promise.all(members.map(requestStatus)));
+  return responses.flatMap((response) => (response === undefined ? [] : decodeNodeStatus(response)));
 }
 
 /** Queries a member that is waiting with retired data, through the broker of a member on this machine. */
 async function queryRetiredCopy(
   { id, name }: KnownMember,
   folders: readonly string[],
-): Promise<SurveyAnswer | undefined> {
+): Promise<SurveyResponse | undefined> {
   // Of the logins that commands use, only the one for backups may send extension requests to a member.
   for (const login of folders.flatMap((folder) => memberLogin(folder, "backup", "inner") ?? [])) {
     await using broker = await BrokerConnection.open(login, "backup").catch(() => undefined);
     if (broker === undefined) continue;
-    const answer = await answerTo(
+    const response = await requestOnce(
       broker.transport,
       broker.subjects.nodeExtension(id, RETIRED_COPY),
       EMPTY_BYTES,
       REQUEST_TIMEOUT_MS,
     );
-    if (answer === undefined) continue;
-    const { record, clusterId, ...copy } = decodeRetiredCopy(answer);
+    if (response === undefined) continue;
+    const { record, clusterId, ...copy } = decodeRetiredCopy(response);
     const where = "retired, on another machine or directory";
     return { copy: { ...copy, ...recordedFacts(record, clusterId), name, memberId: id, where } };
   }
@@ -214,7 +214,7 @@ export function holderOf(folder: string): number | undefined {
 async function queryAtAddresses(
   { id, name, peerUrls, clientUrls }: KnownMember,
   flags: ConnectionFlags,
-): Promise<SurveyAnswer> {
+): Promise<SurveyResponse> {
   if (!(await isAnyListening(peerUrls)))
     return { gap: { name, memberId: id, why: `nothing answers at ${peerUrls.join()}` } };
   // A stopped copy lacks the client addresses of members that first started after it stopped. These members may well form a live cluster.

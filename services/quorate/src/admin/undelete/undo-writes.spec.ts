@@ -33,7 +33,7 @@ jest.mock("@quorate/client", () => ({
 }));
 
 /** Keeps keys like a cluster in which the lease 7 has ended, for transactions that put what they have compared. */
-function cluster(steps: readonly UndoStep[], { keysMax = 128, losesAnswer = false } = {}) {
+function cluster(steps: readonly UndoStep[], { keysMax = 128, losesAnswer: losesResponse = false } = {}) {
   const stored = new Map<string, KeyValue>();
   const transactions: string[][] = [];
   const nameOf = ({ key }: Pick<Put, "key">): string => Buffer.from(key).toString();
@@ -54,7 +54,7 @@ function cluster(steps: readonly UndoStep[], { keysMax = 128, losesAnswer = fals
       stored.set(nameOf(put), new KeyValue({ ...put, createRevision: 2, modRevision: 50, version: 1 }));
     transactions.push(puts.map(nameOf));
     // The repeated request then finds the keys changed.
-    return { succeeded: !losesAnswer, revision: 50, results: [] };
+    return { succeeded: !losesResponse, revision: 50, results: [] };
   };
   const client = {
     txn: () => ({

@@ -12,7 +12,7 @@ import {
   type RestoreWish,
 } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
-import { areBackupsGivenUp, type Answers, type Flags, type ListedBackups } from "@quorate/lifecycle";
+import { areBackupsGivenUp, type QueryResponses, type Flags, type ListedBackups } from "@quorate/lifecycle";
 import { lastBackupOf } from "./last-backup";
 import { openBackup, type BackupPlace } from "./open-backup";
 
@@ -25,7 +25,7 @@ export async function judgeInitialBackup(
   location: BackupPlace,
   { cluster, ignoreBackupsUntil }: Pick<Flags, "cluster" | "ignoreBackupsUntil">,
   warn: (text: string) => void,
-): Promise<Answers["initialBackup"]> {
+): Promise<QueryResponses["initialBackup"]> {
   await using backup = await openBackup(location, warn);
   return await judgeInitialPlan(backup.plan, backup.repositoryOf(cluster), ignoreBackupsUntil);
 }
@@ -40,7 +40,7 @@ export async function judgeInitialPlan(
   repository: BackupRepository,
   ignoreBackupsUntil: Flags["ignoreBackupsUntil"],
   clock?: Clock,
-): Promise<Answers["initialBackup"]> {
+): Promise<QueryResponses["initialBackup"]> {
   let last: ListedBackups["last"];
   const selectNewest = ({ manifests, problems, unfinished }: ListedTarget): RestoreWish => {
     last = lastBackupOf([...[...manifests, ...problems].map(({ id }) => id), ...unfinished]);

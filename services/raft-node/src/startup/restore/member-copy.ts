@@ -156,7 +156,7 @@ function applyUpTo(index: LogIndex, log: LogStorage, { stateMachine, store }: Ap
   while (stateMachine.position.index < last) {
     const entries = log.read((stateMachine.position.index + 1) as LogIndex, last, STEP_BYTES);
     const batch = store.batch();
-    stateMachine.apply(entries.map(committedEntry), batch, { answered: new Set() });
+    stateMachine.apply(entries.map(committedEntry), batch, { awaitedIndexes: new Set() });
     batch.write({ sync: false });
   }
 }

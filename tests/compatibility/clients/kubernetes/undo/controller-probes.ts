@@ -35,7 +35,7 @@ export class ControllerProbes {
     for (const workload of WORKLOADS) await api.create(workload);
   }
 
-  async untilAnswered(): Promise<void> {
+  async untilResponded(): Promise<void> {
     this.#round += 1;
     await Promise.all([
       ...WORKLOADS.map((workload) => this.#untilObserved(workload)),

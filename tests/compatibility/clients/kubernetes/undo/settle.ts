@@ -37,7 +37,7 @@ function untilUnchanged(
 ): Promise<Snapshot> {
   let earlier: ReadonlySet<string> = new Set();
   return eventually(`the controllers to settle in ${api.name}`, CONTROLLERS_WAIT, async () => {
-    await probes.untilAnswered();
+    await probes.untilResponded();
     const snapshot = await api.read();
     const versions = versionsOf(snapshot.objects);
     const changed = [...versions, ...earlier].filter(
