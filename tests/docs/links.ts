@@ -17,13 +17,13 @@ const REFERENCE = /^\[[^\]]+\]:\s+<?([^\s<>]+)>?/gm;
 
 /** @returns For each relative link that leads nowhere: the page, the target as it is written, and why. */
 export function brokenLinks(tree: Tree): string[] {
-  const folders = new Set([...tree.files].flatMap(foldersAbove));
+  const directories = new Set([...tree.files].flatMap(directoriesAbove));
   const anchors = new Map([...tree.pages].map(([path, text]) => [path, anchorsOf(text)]));
   const problemOf = (page: string, target: string): string | undefined => {
     const [path = "", anchor] = decodeURIComponent(target).split("#", 2);
     const file =
       path === "" ? page : posix.normalize(posix.join(posix.dirname(page), path)).replace(/\/$/, "");
-    if (!tree.files.has(file) && !folders.has(file)) return `there is no ${file}`;
+    if (!tree.files.has(file) && !directories.has(file)) return `there is no ${file}`;
     const known = anchors.get(file);
     if (anchor === undefined || known === undefined || known.has(anchor)) return undefined;
     return `${file} has no heading for #${anchor}`;
@@ -66,7 +66,7 @@ function withoutFences(text: string): string {
   return text.replaceAll(/^([ \t]*)(`{3,}|~{3,}).*?^[ \t]*\2[`~]*[ \t]*$/gms, "");
 }
 
-function foldersAbove(path: string): string[] {
-  const folder = posix.dirname(path);
-  return folder === "." ? ["."] : [folder, ...foldersAbove(folder)];
+function directoriesAbove(path: string): string[] {
+  const directory = posix.dirname(path);
+  return directory === "." ? ["."] : [directory, ...directoriesAbove(directory)];
 }

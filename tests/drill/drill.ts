@@ -71,7 +71,7 @@ async function main(flags: Flags): Promise<void> {
   if (runs === 0) command.error("--runs must be at least 1.");
   const plans =
     minutes === undefined ? Array.from({ length: runs }, () => fixedPlans(flags)).flat() : randomPlans(minutes);
-  const onKept = flags.keep === true ? (folder: string) => print(`Kept in ${folder}`) : undefined;
+  const onKept = flags.keep === true ? (directory: string) => print(`Kept in ${directory}`) : undefined;
   const failures: string[] = [];
   const cells: Cell[] = [];
   const onCell = (cell: Cell): void => {

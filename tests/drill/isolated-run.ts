@@ -25,8 +25,8 @@ const MACHINES_AT_SITE = 3;
 
 void main(process.argv[2]!, JSON.parse(process.argv[3]!) as Plan);
 
-async function main(folder: string, plan: Plan): Promise<void> {
-  const scenario = await setUp(folder, plan);
+async function main(directory: string, plan: Plan): Promise<void> {
+  const scenario = await setUp(directory, plan);
   for (const [index, event] of plan.events.entries()) {
     if (event === "upgrade" && index > 0) break;
     note(`== ${event}`);
@@ -38,10 +38,10 @@ async function main(folder: string, plan: Plan): Promise<void> {
 }
 
 async function setUp(
-  folder: string,
+  directory: string,
   { topology, events, seed, isMachineBusy = false }: Plan,
 ): Promise<Scenario> {
-  const profile = new Profile(folder);
+  const profile = new Profile(directory);
   const network = await TestNetwork.create();
   await network.addThisProcess(`${OWN_IP}/24`);
   const machines: Machine[] = [];

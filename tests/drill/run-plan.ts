@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 import { surprisesIn } from "./expected-failures";
 import type { Cell, Plan } from "./table";
 
@@ -29,7 +29,7 @@ const JOURNAL_TAIL_CHARS = 2000;
 export interface RunOptions {
   readonly onCell: (cell: Cell) => void;
   /** If set, the logs and data of runs without unexpected failures are kept too. It is called with each such directory. */
-  readonly onKept?: ((folder: string) => void) | undefined;
+  readonly onKept?: ((directory: string) => void) | undefined;
 }
 
 /**
@@ -39,16 +39,16 @@ export interface RunOptions {
  */
 export async function runPlan(plan: Plan, options: RunOptions): Promise<string[]> {
   if (plan.events.length === 0) return [];
-  const folder = await temporaryFolder("drill");
-  const journalPath = join(folder.path, "journal.log");
+  const directory = await temporaryDirectory("drill");
+  const journalPath = join(directory.path, "journal.log");
   const journal = openSync(journalPath, "a");
-  const child = spawn("setpriv", [...ISOLATED, ...PROGRAM, folder.path, JSON.stringify(plan)], {
+  const child = spawn("setpriv", [...ISOLATED, ...PROGRAM, directory.path, JSON.stringify(plan)], {
     stdio: ["ignore", journal, journal, "pipe"],
     env: {
       // The user's own QUORATE_*, ETCD* and OTEL_* variables would change the profile.
       PATH: process.env["PATH"],
       HOME: process.env["HOME"],
-      TMPDIR: folder.path,
+      TMPDIR: directory.path,
       NODE_COMPILE_CACHE: join(repositoryRoot, "node_modules/.cache/node-compile"),
     },
     timeout: plan.events.length * EVENT_MAX_MS,
@@ -72,8 +72,8 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<string[]
     // A set-up that has failed would fail again for each further event.
     eventsDone = eventsDone === 0 ? plan.events.length : eventsDone + 1;
   }
-  if (unexpected.length > 0) unexpected.push(`The logs and data are in ${folder.path}.`);
-  else if (options.onKept === undefined) await folder[Symbol.asyncDispose]();
-  else options.onKept(folder.path);
+  if (unexpected.length > 0) unexpected.push(`The logs and data are in ${directory.path}.`);
+  else if (options.onKept === undefined) await directory[Symbol.asyncDispose]();
+  else options.onKept(directory.path);
   return [...unexpected, ...(await runPlan({ ...plan, events: plan.events.slice(eventsDone) }, options))];
 }

@@ -6,7 +6,7 @@ import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 import { untilWritable } from "../harness/until-writable";
 
 const WAIT = { withinMs: 30_000 };
@@ -94,7 +94,7 @@ describe("three members", () => {
   });
 
   it("make a backup from which a new cluster starts", async () => {
-    await using backups = await temporaryFolder("backups");
+    await using backups = await temporaryDirectory("backups");
     const place = join(backups.path, "backups");
     await quorate("backup", "now", "--target", place, "--data-dir", cluster.planOf(followers[0]!).dataDir);
     await using copy = await MemberCluster.plan({ members: 1 });

@@ -18,34 +18,34 @@ export function hasCommit(commit: string): boolean {
 /**
  * Builds the services at `commit`, with the currently installed packages. Doesn't check types again.
  *
- * @param folder The target directory. Must not exist.
- * @returns `folder`: a workspace with the programs of the services.
+ * @param directory The target directory. Must not exist.
+ * @returns `directory`: a workspace with the programs of the services.
  * @throws {Error} A step failed. The message contains its output.
  */
-export async function buildEarlier(commit: string, folder: string): Promise<string> {
-  await checkOut(commit, folder);
-  await succeed(nodeExecutable, [join(folder, "infra/scripts/bundle-programs.mjs")]);
-  return folder;
+export async function buildEarlier(commit: string, directory: string): Promise<string> {
+  await checkOut(commit, directory);
+  await succeed(nodeExecutable, [join(directory, "infra/scripts/bundle-programs.mjs")]);
+  return directory;
 }
 
-async function checkOut(commit: string, folder: string): Promise<void> {
-  await mkdir(folder);
-  const archive = `${folder}.tar`;
+async function checkOut(commit: string, directory: string): Promise<void> {
+  await mkdir(directory);
+  const archive = `${directory}.tar`;
   const files = ["tsconfig.base.json", "package.json", "package-lock.json", "LICENSE"];
   const neededPaths = ["libs", "services", "proto", "infra", ...files];
   // `git archive` refuses a path that the commit lacks.
   const paths = (await git(["ls-tree", "--name-only", commit, ...neededPaths])).trim().split("\n");
   await git(["archive", "--output", archive, commit, ...paths]);
-  await succeed("tar", ["-xf", archive, "-C", folder]);
-  await linkPackages(folder);
-  await succeed(nodeExecutable, [join(folder, "infra/scripts/generate-protos.mjs")]);
+  await succeed("tar", ["-xf", archive, "-C", directory]);
+  await linkPackages(directory);
+  await succeed(nodeExecutable, [join(directory, "infra/scripts/generate-protos.mjs")]);
 }
 
 /** Links the installed packages, and the packages of the earlier commit itself in place of today's. */
-async function linkPackages(folder: string): Promise<void> {
+async function linkPackages(directory: string): Promise<void> {
   const scope = "@quorate";
   const from = join(repositoryRoot, "node_modules");
-  const to = join(folder, "node_modules");
+  const to = join(directory, "node_modules");
   await mkdir(join(to, scope), { recursive: true });
   for (const name of await readdir(from))
     if (name !== scope && name !== "minio") await symlink(join(from, name), join(to, name));
@@ -56,7 +56,7 @@ async function linkPackages(folder: string): Promise<void> {
     "exports.Client = class {};\nexports.S3Error = class extends Error {};\n",
   );
   for (const group of ["libs", "services"]) {
-    for (const entry of await readdir(join(folder, group), { withFileTypes: true }))
+    for (const entry of await readdir(join(directory, group), { withFileTypes: true }))
       if (entry.isDirectory()) await symlink(join("../..", group, entry.name), join(to, scope, entry.name));
   }
 }

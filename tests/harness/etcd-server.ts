@@ -1,7 +1,7 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { join } from "node:path";
 
-import { findProgram as findIn, pathFolders } from "@quorate/programs";
+import { findProgram as findIn, pathDirectories } from "@quorate/programs";
 
 import { clientTls, memberTlsFlags } from "./certificate-directory";
 import type { AdvertisedHost } from "./advertised-host";
@@ -9,11 +9,11 @@ import { CapturedOutput, killAndWait, run } from "./child-process";
 import { EtcdClient } from "./etcd-client";
 import { eventually } from "./eventually";
 import { freePorts } from "./ports";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "./temporary-directory";
 
 /** Returns the full path of a program on the PATH, or `undefined` if it isn't installed. */
 export function findProgram(name: string): string | undefined {
-  return findIn(name, pathFolders());
+  return findIn(name, pathDirectories());
 }
 
 /** Returns the path of etcd, or `undefined` if it isn't installed. `ETCD_PROGRAM` can name another one than that on the PATH. */
@@ -34,15 +34,15 @@ export interface EtcdServerOptions {
 
 /** A real etcd cluster on this machine. Each member has its own process, ports and data. */
 export class EtcdServer implements AsyncDisposable {
-  readonly #folder: TemporaryFolder;
+  readonly #directory: TemporaryDirectory;
   readonly #members: readonly { readonly process: ChildProcess; readonly address: string }[];
 
   private constructor(
-    folder: TemporaryFolder,
+    directory: TemporaryDirectory,
     members: readonly { readonly process: ChildProcess; readonly address: string }[],
     private readonly certificates: string | undefined,
   ) {
-    this.#folder = folder;
+    this.#directory = directory;
     this.#members = members;
   }
 
@@ -59,7 +59,7 @@ export class EtcdServer implements AsyncDisposable {
     { program = etcdProgram(), snapshot, advertised, certificates }: EtcdServerOptions = {},
   ): Promise<EtcdServer> {
     if (program === undefined) throw new Error("Cannot start etcd: it is not installed");
-    const folder = await temporaryFolder("etcd");
+    const directory = await temporaryDirectory("etcd");
     const ports = await freePorts(memberCount * 2);
     const scheme = certificates === undefined ? "http" : "https";
     const plan = Array.from({ length: memberCount }, (_, i) => ({
@@ -73,7 +73,7 @@ export class EtcdServer implements AsyncDisposable {
     const initialCluster = plan.map((member) => `${member.name}=${member.advertisedPeerUrl}`).join(",");
     if (snapshot !== undefined) {
       for (const { name, advertisedPeerUrl } of plan) {
-        const dataDir = join(folder.path, name);
+        const dataDir = join(directory.path, name);
         const { exitCode, stderr } = await run(
           "etcdctl",
           [
@@ -89,7 +89,7 @@ export class EtcdServer implements AsyncDisposable {
       const child = spawn(
         program,
         [
-          ...["--name", name, "--data-dir", join(folder.path, name)],
+          ...["--name", name, "--data-dir", join(directory.path, name)],
           ...["--listen-client-urls", clientUrl, "--advertise-client-urls", clientUrl],
           ...["--listen-peer-urls", peerUrl, "--initial-advertise-peer-urls", advertisedPeerUrl],
           ...["--initial-cluster", initialCluster, "--initial-cluster-state", "new"],
@@ -101,7 +101,7 @@ export class EtcdServer implements AsyncDisposable {
       );
       return { process: child, address, output: new CapturedOutput(child) };
     });
-    const server = new EtcdServer(folder, members, certificates);
+    const server = new EtcdServer(directory, members, certificates);
     try {
       await server.leaderAddress();
       return server;
@@ -147,6 +147,6 @@ export class EtcdServer implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#members.map(({ process }) => killAndWait(process)));
-    await this.#folder[Symbol.asyncDispose]();
+    await this.#directory[Symbol.asyncDispose]();
   }
 }

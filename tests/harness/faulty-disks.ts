@@ -5,13 +5,13 @@ import { freeze } from "@quorate/testing";
 import { diskFaultsEnvironment } from "./disk-faults";
 import { losePower, type PowerLoss } from "./power-loss";
 import { QuorateCluster, type QuorateOptions } from "./quorate-cluster";
-import { temporaryFolder } from "./temporary-directory";
+import { temporaryDirectory } from "./temporary-directory";
 
 /** Returns options for a cluster with faulty disks. `diskOf` returns a disk for the functions of disk-faults.ts. */
 export async function onFaultyDisks(options: QuorateOptions): Promise<QuorateOptions> {
-  const folder = options.folder ?? (await temporaryFolder("faulty-disks"));
-  const root = join(realpathSync(folder.path), "data");
-  return { ...options, folder, environment: { ...options.environment, ...diskFaultsEnvironment(root) } };
+  const directory = options.directory ?? (await temporaryDirectory("faulty-disks"));
+  const root = join(realpathSync(directory.path), "data");
+  return { ...options, directory, environment: { ...options.environment, ...diskFaultsEnvironment(root) } };
 }
 
 /** Starts a cluster with faulty disks. */

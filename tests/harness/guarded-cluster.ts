@@ -6,7 +6,7 @@ import { eventually } from "./eventually";
 import { KeptProcess } from "./supervised-process";
 import { freePorts } from "./ports";
 import { nodeExecutable, serviceMain } from "./repository";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "./temporary-directory";
 
 /** The same cluster name as in the subject samples of libs/wire. */
 const NAME = "c";
@@ -21,16 +21,16 @@ export class GuardedCluster implements AsyncDisposable {
   readonly #processes = new Map<string, KeptProcess>();
 
   private constructor(
-    private readonly folder: TemporaryFolder,
+    private readonly directory: TemporaryDirectory,
     readonly address: string,
     readonly brokerUrl: string,
   ) {}
 
   /** Starts the broker and all services. */
   static async start(): Promise<GuardedCluster> {
-    const folder = await temporaryFolder("guarded");
+    const directory = await temporaryDirectory("guarded");
     const [port, brokerPort] = await freePorts(2);
-    const cluster = new GuardedCluster(folder, `127.0.0.1:${port}`, `nats://127.0.0.1:${brokerPort}`);
+    const cluster = new GuardedCluster(directory, `127.0.0.1:${port}`, `nats://127.0.0.1:${brokerPort}`);
     try {
       await cluster.#startAll();
       return cluster;
@@ -42,7 +42,7 @@ export class GuardedCluster implements AsyncDisposable {
 
   /** The path of a user's credentials, such as `node-n1` or `client-app`. */
   credentials(user: string): string {
-    return join(this.folder.path, "credentials", `${user}.nkey`);
+    return join(this.directory.path, "credentials", `${user}.nkey`);
   }
 
   /** The complete log of `broker`, `n1`, `fanout1` or `gateway1`. */
@@ -62,7 +62,7 @@ export class GuardedCluster implements AsyncDisposable {
     const { exitCode, stderr } = await run(
       nodeExecutable,
       [
-        ...[serviceMain("quorate"), "broker-config", "--cluster", NAME, "--out", this.folder.path],
+        ...[serviceMain("quorate"), "broker-config", "--cluster", NAME, "--out", this.directory.path],
         ...["--nodes", nodes, "--gateways", "gateway1", "--fanouts", "fanout1"],
         ...["--clients", "app", "--admins", "ops"],
       ],
@@ -81,7 +81,7 @@ export class GuardedCluster implements AsyncDisposable {
   startNode(name: string, memberId: string, flags: readonly string[], user = `node-${name}`): KeptProcess {
     return this.#startProcess(name, [
       ...[nodeExecutable, serviceMain("raft-node"), "--name", name, "--member-id", memberId],
-      ...["--cluster", NAME, "--cluster-id", "c1", "--data-dir", join(this.folder.path, name)],
+      ...["--cluster", NAME, "--cluster-id", "c1", "--data-dir", join(this.directory.path, name)],
       ...["--snapshot-catchup-entries", "10", "--ballast-bytes", "0"],
       ...this.#brokerFlags(user),
       ...flags,
@@ -92,14 +92,14 @@ export class GuardedCluster implements AsyncDisposable {
     const { broker, ...others } = Object.fromEntries(this.#processes);
     await Promise.all(Object.values(others).map((child) => child.kill()));
     await broker?.kill();
-    await this.folder[Symbol.asyncDispose]();
+    await this.directory[Symbol.asyncDispose]();
   }
 
   async #startAll(): Promise<void> {
-    mkdirSync(join(this.folder.path, "logs"));
+    mkdirSync(join(this.directory.path, "logs"));
     const founders = "n1=a1,n2=a2,n3=a3";
     await this.allowNodes(founders);
-    const config = join(this.folder.path, "broker.conf");
+    const config = join(this.directory.path, "broker.conf");
     const listen = `listen: "${new URL(this.brokerUrl).host}"`;
     writeFileSync(config, `${listen}\nmax_payload: 8MB\ninclude "permissions.conf"\n`);
     this.#startProcess("broker", ["nats-server", "-c", config]);
@@ -135,6 +135,6 @@ export class GuardedCluster implements AsyncDisposable {
   }
 
   #logPath(name: string): string {
-    return join(this.folder.path, "logs", `${name}.log`);
+    return join(this.directory.path, "logs", `${name}.log`);
   }
 }

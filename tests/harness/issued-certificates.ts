@@ -8,11 +8,11 @@ import { nodeExecutable, serviceMain } from "./repository";
 
 /** The files of a client, as an operator has copied them to its machine. */
 export class ClientFiles {
-  constructor(private readonly folder: string) {}
+  constructor(private readonly directory: string) {}
 
   /** The paths of the files, for the client library and for commands. */
   get paths(): ReturnType<typeof clientPaths> {
-    return clientPaths(this.folder);
+    return clientPaths(this.directory);
   }
 
   get pair(): { readonly cert: string; readonly key: string } {
@@ -21,7 +21,7 @@ export class ClientFiles {
   }
 
   get channel(): ChannelCredentials {
-    return clientTls(this.folder);
+    return clientTls(this.directory);
   }
 }
 
@@ -29,26 +29,26 @@ export class ClientFiles {
 export class IssuedCertificates {
   #copies = 0;
 
-  constructor(private readonly folder: string) {}
+  constructor(private readonly directory: string) {}
 
   /** @throws {Error} The command failed. */
   async certs(command: string, ...args: readonly string[]): Promise<void> {
-    const nodeArgs = [serviceMain("quorate"), "certs", command, "--dir", join(this.folder, "certs"), ...args];
+    const nodeArgs = [serviceMain("quorate"), "certs", command, "--dir", join(this.directory, "certs"), ...args];
     const { exitCode, stderr } = await run(nodeExecutable, nodeArgs, { timeoutMs: 60_000 });
     if (exitCode !== 0) throw new Error(`quorate certs ${command} failed: ${stderr}`);
   }
 
   /** The path of a member's file, such as `server.crt`. */
   ofMember(name: string, file: string): string {
-    return join(this.folder, "certs", "members", name, file);
+    return join(this.directory, "certs", "members", name, file);
   }
 
   /** Copies the present files of a client. */
   copyFor(client: string): ClientFiles {
     this.#copies += 1;
-    const copy = join(this.folder, "copies", `${this.#copies}`);
+    const copy = join(this.directory, "copies", `${this.#copies}`);
     mkdirSync(copy, { recursive: true });
-    cpSync(join(this.folder, "certs", "clients", client), copy, { recursive: true });
+    cpSync(join(this.directory, "certs", "clients", client), copy, { recursive: true });
     return new ClientFiles(copy);
   }
 }

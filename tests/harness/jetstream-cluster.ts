@@ -7,7 +7,7 @@ import { findProgram } from "./etcd-server";
 import { eventually } from "./eventually";
 import { JETSTREAM_LOGIN, JetStreamBucket } from "./jetstream-bucket";
 import { freePorts } from "./ports";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "./temporary-directory";
 
 /** The first version that can sync each write before it acknowledges it. */
 const FIRST_SYNCING_VERSION = [2, 10] as const;
@@ -16,7 +16,7 @@ const READY_WITHIN_MS = 30_000;
 /** Three NATS servers on this machine. Their JetStream has one key-value bucket with three replicas. */
 export class JetStreamCluster implements AsyncDisposable {
   private constructor(
-    private readonly folder: TemporaryFolder,
+    private readonly directory: TemporaryDirectory,
     private readonly children: readonly ChildProcess[],
     readonly urls: readonly string[],
     /** True if acknowledged writes are on disk. Older servers can't do that and sync every two minutes. */
@@ -37,20 +37,20 @@ export class JetStreamCluster implements AsyncDisposable {
     const program = findProgram("nats-server");
     if (program === undefined) throw new Error("Cannot start JetStream: nats-server is not installed");
     const isSynced = sync === "always" && (await canSync(program));
-    const folder = await temporaryFolder("jetstream");
+    const directory = await temporaryDirectory("jetstream");
     const members = 3;
     const ports = await freePorts(2 * members);
     const routes = Array.from({ length: members }, (_, index) => `"nats://127.0.0.1:${ports[2 * index + 1]}"`);
     const started = routes.map((_, index) => {
       const name = nameOf(index);
-      mkdirSync(join(folder.path, name));
-      const path = join(folder.path, name, "nats-server.conf");
+      mkdirSync(join(directory.path, name));
+      const path = join(directory.path, name, "nats-server.conf");
       const interval = isSynced ? ", sync_interval: always" : "";
       writeFileSync(
         path,
         `server_name: ${name}
 listen: "127.0.0.1:${ports[2 * index]}"
-jetstream { store_dir: "${join(folder.path, name)}"${interval} }
+jetstream { store_dir: "${join(directory.path, name)}"${interval} }
 cluster { name: js, listen: "127.0.0.1:${ports[2 * index + 1]}", routes: [${routes.join(", ")}]
 ${tlsBlock(certificates, "peer")} }
 ${tlsBlock(certificates, "server")}
@@ -62,7 +62,7 @@ ${certificates === undefined ? "" : `authorization ${JSON.stringify(JETSTREAM_LO
     });
     const urls = started.map(({ url }) => url);
     const cluster = new JetStreamCluster(
-      folder,
+      directory,
       started.map(({ child }) => child),
       urls,
       isSynced,
@@ -97,7 +97,7 @@ ${certificates === undefined ? "" : `authorization ${JSON.stringify(JETSTREAM_LO
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.children.map((child) => killAndWait(child)));
-    await this.folder[Symbol.asyncDispose]();
+    await this.directory[Symbol.asyncDispose]();
   }
 }
 

@@ -8,7 +8,7 @@ import { HttpCaller } from "./http-caller";
 import { KeptProcess } from "./supervised-process";
 import { freePorts } from "./ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "./repository";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "./temporary-directory";
 import { TestAuthority, writePair } from "./test-authority";
 
 export interface KubeadmMember {
@@ -31,26 +31,26 @@ export function kubeadmFlags(): readonly string[] {
  * @param authority Default: an intermediate CA.
  */
 export function writeCertificates(
-  folder: string,
+  directory: string,
   authority = new TestAuthority("etcd-ca", new TestAuthority("root")),
 ): void {
-  writeFileSync(join(folder, "ca.crt"), authority.pair.cert);
+  writeFileSync(join(directory, "ca.crt"), authority.pair.cert);
   for (const name of ["server", "peer", "client"]) {
     const pair = authority.issue({ commonName: name, hosts: ["127.0.0.1", "127.0.0.2"] });
-    writePair({ cert: join(folder, `${name}.crt`), key: join(folder, `${name}.key`) }, pair);
+    writePair({ cert: join(directory, `${name}.crt`), key: join(directory, `${name}.key`) }, pair);
   }
 }
 
 /** Three members with kubeadm's command line. Only names, addresses and paths differ. */
 export class KubeadmMembers implements AsyncDisposable {
   private constructor(
-    private readonly folder: TemporaryFolder,
+    private readonly directory: TemporaryDirectory,
     readonly members: readonly KubeadmMember[],
   ) {}
 
   static async start(): Promise<KubeadmMembers> {
-    const folder = await temporaryFolder("kubeadm");
-    writeCertificates(folder.path);
+    const directory = await temporaryDirectory("kubeadm");
+    writeCertificates(directory.path);
     const ports = await freePorts(9);
     const nodes = [0, 1, 2].map((index) => ({ name: `cp${index + 1}`, ports: ports.slice(3 * index, 3 * index + 3) }));
     const founders = nodes.map(({ name, ports }) => `${name}=https://127.0.0.2:${ports[1]}`).join();
@@ -62,11 +62,11 @@ export class KubeadmMembers implements AsyncDisposable {
               .replace("=cp1", `=${name}`)
               .replaceAll("10.0.0.11", "127.0.0.2")
               .replace(/:(2379|2380|2381)\b/g, (_, port) => `:${ports[Number(port) - 2379]}`)
-              .replace("/var/lib/etcd", join(folder.path, name))
-              .replace("/etc/kubernetes/pki/etcd", folder.path),
+              .replace("/var/lib/etcd", join(directory.path, name))
+              .replace("/etc/kubernetes/pki/etcd", directory.path),
       );
       const command = [nodeExecutable, serviceMain("quorate"), "member", ...flags];
-      const process = new KeptProcess({ command, logPath: join(folder.path, `${name}.log`) });
+      const process = new KeptProcess({ command, logPath: join(directory.path, `${name}.log`) });
       process.start();
       return {
         process,
@@ -74,7 +74,7 @@ export class KubeadmMembers implements AsyncDisposable {
         probes: new HttpCaller(`127.0.0.1:${ports[2]}`),
       };
     });
-    const cluster = new KubeadmMembers(folder, members);
+    const cluster = new KubeadmMembers(directory, members);
     await cluster.untilReady().catch(async (error: unknown) => {
       await cluster[Symbol.asyncDispose]();
       throw error;
@@ -85,7 +85,7 @@ export class KubeadmMembers implements AsyncDisposable {
   /** The flags that kubeadm gives an API server for the certificates. */
   get apiServerFlags(): readonly string[] {
     const files = { cafile: "ca.crt", certfile: "client.crt", keyfile: "client.key" };
-    return Object.entries(files).map(([flag, file]) => `--etcd-${flag}=${join(this.folder.path, file)}`);
+    return Object.entries(files).map(([flag, file]) => `--etcd-${flag}=${join(this.directory.path, file)}`);
   }
 
   /** Runs a command of `quorate` with the certificate of an API server. @returns Its output. */
@@ -98,7 +98,7 @@ export class KubeadmMembers implements AsyncDisposable {
         "--endpoints",
         this.members.map(({ clientUrl }) => clientUrl).join(),
       ],
-      ...Object.entries(files).map(([flag, file]) => `--${flag}=${join(this.folder.path, file)}`),
+      ...Object.entries(files).map(([flag, file]) => `--${flag}=${join(this.directory.path, file)}`),
     ]);
   }
 
@@ -120,6 +120,6 @@ export class KubeadmMembers implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.members.map(({ process }) => process.kill()));
-    await this.folder[Symbol.asyncDispose]();
+    await this.directory[Symbol.asyncDispose]();
   }
 }

@@ -38,11 +38,11 @@ export class LinkedBrokers implements AsyncDisposable {
   ) {}
 
   /**
-   * @param folder For the configuration files.
+   * @param directory For the configuration files.
    * @param logs For the brokers' output.
    * @param tls With it, the brokers demand certificates from services and from each other.
    */
-  static async start(count: number, folder: string, logs: string, tls?: BrokerTls): Promise<LinkedBrokers> {
+  static async start(count: number, directory: string, logs: string, tls?: BrokerTls): Promise<LinkedBrokers> {
     const program = findNatsServer();
     if (program === undefined) throw new Error("Cannot start brokers: nats-server is not installed");
     const ports = await freePorts(2 * count);
@@ -59,8 +59,8 @@ export class LinkedBrokers implements AsyncDisposable {
         }),
       );
       routes.push(...newRoutes);
-      mkdirSync(join(folder, name), { recursive: true });
-      const path = join(folder, name, "nats-server.conf");
+      mkdirSync(join(directory, name), { recursive: true });
+      const path = join(directory, name, "nats-server.conf");
       const url = `nats://127.0.0.1:${clientPort}`;
       const cluster = {
         cluster: "chaos",

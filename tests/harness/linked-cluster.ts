@@ -12,7 +12,7 @@ import { freePorts } from "./ports";
 import type { ClusterProcess, ProcessVerb, RunningCluster } from "./quorate-cluster";
 import { nodeExecutable, serviceMain } from "./repository";
 import { TcpLink } from "./tcp-link";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "./temporary-directory";
 import { untilWritable } from "./until-writable";
 
 export interface LinkedClusterOptions {
@@ -27,7 +27,7 @@ export interface LinkedClusterOptions {
   readonly nodeFlags?: readonly string[];
   /** More flags for gateways. */
   readonly gatewayFlags?: readonly string[];
-  /** The path of `certificatesFolder`. With it, brokers and gateways demand certificates, and each initial member names its gateway. */
+  /** The path of `certificatesDirectory`. With it, brokers and gateways demand certificates, and each initial member names its gateway. */
   readonly certificates?: string;
   /**
    * Returns additional environment variables for the raft-node with this name.
@@ -72,17 +72,17 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
 
   private constructor(
     private readonly options: LinkedClusterOptions,
-    private readonly folder: TemporaryFolder,
+    private readonly directory: TemporaryDirectory,
     private readonly brokers: LinkedBrokers,
   ) {}
 
   /** @throws {NotInTimeError} The cluster accepts no writes. */
   static async start(options: LinkedClusterOptions): Promise<LinkedCluster> {
-    const folder = await temporaryFolder("linked");
-    const logs = join(folder.path, "logs");
-    for (const path of [logs, join(folder.path, "members")]) mkdirSync(path, { recursive: true });
-    const brokers = await LinkedBrokers.start(options.brokers, folder.path, logs, tlsFiles(options, "peer"));
-    const cluster = new LinkedCluster(options, folder, brokers);
+    const directory = await temporaryDirectory("linked");
+    const logs = join(directory.path, "logs");
+    for (const path of [logs, join(directory.path, "members")]) mkdirSync(path, { recursive: true });
+    const brokers = await LinkedBrokers.start(options.brokers, directory.path, logs, tlsFiles(options, "peer"));
+    const cluster = new LinkedCluster(options, directory, brokers);
     try {
       await cluster.#startAll();
       return cluster;
@@ -95,7 +95,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   readonly name = NAME;
 
   get dataDir(): string {
-    return this.folder.path;
+    return this.directory.path;
   }
 
   get routes(): readonly Route[] {
@@ -227,7 +227,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     await this.brokers[Symbol.asyncDispose]();
     for (const link of [...this.links.map(({ link }) => link), ...this.directLinks])
       await link[Symbol.asyncDispose]();
-    await this.folder[Symbol.asyncDispose]();
+    await this.directory[Symbol.asyncDispose]();
   }
 
   async #startAll(): Promise<void> {

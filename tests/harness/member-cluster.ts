@@ -10,7 +10,7 @@ import { EtcdClient } from "./etcd-client";
 import { eventually } from "./eventually";
 import { freePorts } from "./ports";
 import { nodeExecutable, serviceMain } from "./repository";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "./temporary-directory";
 
 /** The addresses, the data directory and the command line of one member. */
 export interface MemberPlan {
@@ -67,7 +67,7 @@ export class MemberCluster implements AsyncDisposable {
   readonly #running = new Map<string, { readonly child: ChildProcess; readonly output: CapturedOutput }>();
 
   private constructor(
-    private readonly folder: TemporaryFolder,
+    private readonly directory: TemporaryDirectory,
     readonly plans: readonly MemberPlan[],
     private readonly options: MemberClusterOptions,
   ) {}
@@ -78,7 +78,7 @@ export class MemberCluster implements AsyncDisposable {
    * @param spare The number of additional members that may join later.
    */
   static async plan(options: MemberClusterOptions, spare = 0): Promise<MemberCluster> {
-    const folder = await temporaryFolder("members");
+    const directory = await temporaryDirectory("members");
     const ports = await freePorts((options.members + spare) * PORTS_PER_MEMBER);
     const { advertised, certificates } = options;
     const scheme = options.isEncrypted === true || certificates !== undefined ? "https" : "http";
@@ -102,7 +102,7 @@ export class MemberCluster implements AsyncDisposable {
         .map(({ name, peerUrl }) => `${name}=${peerUrl}`)
         .join();
     const plans = endpoints.map(({ name, address, listenPeerUrl, peerUrl, natsUrl, environment }, index) => {
-      const dataDir = join(folder.path, name);
+      const dataDir = join(directory.path, name);
       const clientUrl = `${scheme}://${address}`;
       const isFounder = index < options.members;
       return {
@@ -124,7 +124,7 @@ export class MemberCluster implements AsyncDisposable {
         ],
       };
     });
-    return new MemberCluster(folder, plans, options);
+    return new MemberCluster(directory, plans, options);
   }
 
   /** The names of the initial members. */
@@ -147,8 +147,8 @@ export class MemberCluster implements AsyncDisposable {
   }
 
   /** Lets the member run an unpacked archive from its next start on, with its Node and its broker. */
-  installArchive(name: string, folder: string): void {
-    this.#archives.set(name, folder);
+  installArchive(name: string, directory: string): void {
+    this.#archives.set(name, directory);
   }
 
   /** Gives the member this working directory from its next start on. */
@@ -298,7 +298,7 @@ export class MemberCluster implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#children.map((child) => killAndWait(child)));
-    await this.folder[Symbol.asyncDispose]();
+    await this.directory[Symbol.asyncDispose]();
   }
 }
 

@@ -8,7 +8,7 @@ import { KeptProcess } from "./supervised-process";
 import { freePorts } from "./ports";
 import { nodeExecutable, serviceMain } from "./repository";
 import { NATS_SERVER } from "./team-brokers";
-import { temporaryFolder } from "./temporary-directory";
+import { temporaryDirectory } from "./temporary-directory";
 
 const QUORATE = serviceMain("quorate");
 const WAIT = { withinMs: 120_000 };
@@ -20,7 +20,7 @@ export class NamedNodes implements AsyncDisposable {
   #cluster = "";
 
   private constructor(
-    private readonly folder: Awaited<ReturnType<typeof temporaryFolder>>,
+    private readonly directory: Awaited<ReturnType<typeof temporaryDirectory>>,
     private readonly natsPort: number,
     private readonly address: string,
   ) {
@@ -29,7 +29,7 @@ export class NamedNodes implements AsyncDisposable {
 
   static async start(): Promise<NamedNodes> {
     const [natsPort, clientPort] = await freePorts(2);
-    const nodes = new NamedNodes(await temporaryFolder("named-nodes"), natsPort!, `127.0.0.1:${clientPort}`);
+    const nodes = new NamedNodes(await temporaryDirectory("named-nodes"), natsPort!, `127.0.0.1:${clientPort}`);
     await nodes.restartAs("prod");
     return nodes;
   }
@@ -59,7 +59,7 @@ export class NamedNodes implements AsyncDisposable {
   }
 
   path(...names: readonly string[]): string {
-    return join(this.folder.path, ...names);
+    return join(this.directory.path, ...names);
   }
 
   start(name: string, ...flags: readonly string[]): void {
@@ -126,7 +126,7 @@ export class NamedNodes implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.client.close();
     await this.kill(...this.#processes.keys());
-    await this.folder[Symbol.asyncDispose]();
+    await this.directory[Symbol.asyncDispose]();
   }
 
   #commandOf(service: string, role: string): string[] {

@@ -15,8 +15,8 @@ case "$1 $2" in
 esac
 `;
 
-export function writeNscStandIn(folder: string): void {
-  writeFileSync(join(folder, "nsc"), NSC, { mode: 0o755 });
+export function writeNscStandIn(directory: string): void {
+  writeFileSync(join(directory, "nsc"), NSC, { mode: 0o755 });
 }
 
 /**

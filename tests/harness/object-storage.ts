@@ -6,7 +6,7 @@ import { CreateBucketCommand, HeadBucketCommand, S3Client } from "@aws-sdk/clien
 import { eventually } from "./eventually";
 import { KeptProcess } from "./supervised-process";
 import { freePorts } from "./ports";
-import { temporaryFolder } from "./temporary-directory";
+import { temporaryDirectory } from "./temporary-directory";
 
 const ACCESS_KEY = "quorate-tests";
 const SECRET_KEY = "not-much-of-a-secret";
@@ -20,7 +20,7 @@ export interface ObjectStorageProgram {
   readonly program: string;
   readonly ports: number;
   /** Returns the command line. The first port is for S3. */
-  arguments(folder: string, ports: readonly number[]): readonly string[];
+  arguments(directory: string, ports: readonly number[]): readonly string[];
   readonly environment: Readonly<Record<string, string>>;
   /** True if the server lists multipart uploads by full name only, so that no prefix finds them. It removes old ones itself after a day. */
   readonly hidesUploads?: true;
@@ -29,8 +29,8 @@ export interface ObjectStorageProgram {
 export const MINIO: ObjectStorageProgram = {
   program: "minio",
   ports: 2,
-  arguments: (folder, [port, console]) => [
-    ...["server", "--address", `127.0.0.1:${port}`, "--console-address", `127.0.0.1:${console}`, folder],
+  arguments: (directory, [port, console]) => [
+    ...["server", "--address", `127.0.0.1:${port}`, "--console-address", `127.0.0.1:${console}`, directory],
   ],
   environment: { MINIO_ROOT_USER: ACCESS_KEY, MINIO_ROOT_PASSWORD: SECRET_KEY, MINIO_BROWSER: "off" },
   hidesUploads: true,
@@ -39,8 +39,8 @@ export const MINIO: ObjectStorageProgram = {
 export const SEAWEEDFS: ObjectStorageProgram = {
   program: "weed",
   ports: 8,
-  arguments: (folder, [s3, s3Grpc, master, masterGrpc, volume, volumeGrpc, filer, filerGrpc]) => [
-    ...["server", `-dir=${folder}`, "-ip=127.0.0.1", "-master.volumeSizeLimitMB=64", "-volume.max=20"],
+  arguments: (directory, [s3, s3Grpc, master, masterGrpc, volume, volumeGrpc, filer, filerGrpc]) => [
+    ...["server", `-dir=${directory}`, "-ip=127.0.0.1", "-master.volumeSizeLimitMB=64", "-volume.max=20"],
     ...["-s3", `-s3.port=${s3}`, `-s3.port.grpc=${s3Grpc}`, `-master.port=${master}`],
     ...[`-master.port.grpc=${masterGrpc}`, `-volume.port=${volume}`],
     ...[`-volume.port.grpc=${volumeGrpc}`, `-filer.port=${filer}`],
@@ -57,13 +57,13 @@ export interface ObjectStorage extends AsyncDisposable {
 /** Starts an S3 server with the bucket `backups`. */
 export async function startObjectStorage(server: ObjectStorageProgram): Promise<ObjectStorage> {
   await using stack = new AsyncDisposableStack();
-  const folder = stack.use(await temporaryFolder(server.program));
+  const directory = stack.use(await temporaryDirectory(server.program));
   const ports = await freePorts(server.ports);
   const endpoint = `http://127.0.0.1:${ports[0]}`;
   const running = new KeptProcess({
-    command: [server.program, ...server.arguments(folder.path, ports)],
-    logPath: join(folder.path, "log"),
-    environment: { ...server.environment, HOME: folder.path, TMPDIR: folder.path },
+    command: [server.program, ...server.arguments(directory.path, ports)],
+    logPath: join(directory.path, "log"),
+    environment: { ...server.environment, HOME: directory.path, TMPDIR: directory.path },
   });
   stack.defer(async () => {
     await running.kill();

@@ -13,7 +13,7 @@ import { EtcdWatch } from "./etcd-watch";
 import { eventually } from "./eventually";
 import { writeCertificates } from "./kubeadm-members";
 import { nodeExecutable, serviceMain } from "./repository";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "./temporary-directory";
 import { TestAuthority } from "./test-authority";
 
 /** A cluster as its operator sees it. A member's name also stands for its gateway. */
@@ -47,10 +47,10 @@ const CALL_MS = 3000;
 const LOG_LINES = 25;
 
 /** Makes a directory with the files of `writeCertificates`. Their CA is a root, because Node's clients trust no other. */
-export async function certificatesFolder(): Promise<TemporaryFolder> {
-  const folder = await temporaryFolder("certificates");
-  writeCertificates(folder.path, new TestAuthority("etcd-ca"));
-  return folder;
+export async function certificatesDirectory(): Promise<TemporaryDirectory> {
+  const directory = await temporaryDirectory("certificates");
+  writeCertificates(directory.path, new TestAuthority("etcd-ca"));
+  return directory;
 }
 
 /** Returns the last lines of a log. It leaves out the brokers' attempts to connect, which would fill all lines. */
@@ -65,7 +65,7 @@ export class Operator implements Disposable {
   readonly #acknowledged = new Set<string>();
   #writes = 0;
 
-  /** @param certificates The path of `certificatesFolder`. */
+  /** @param certificates The path of `certificatesDirectory`. */
   constructor(
     private readonly cluster: OperatedCluster,
     private readonly certificates: string,

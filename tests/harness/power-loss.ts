@@ -59,10 +59,10 @@ export function takeForDurable(dataDir: string): void {
   recordDirectory(faultsDirectory, dataDir);
 }
 
-function recordDirectory(faultsDirectory: string, folder: string): string {
-  const id = newId(faultsDirectory, folder);
-  const lines = readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
-    const path = join(folder, entry.name);
+function recordDirectory(faultsDirectory: string, directory: string): string {
+  const id = newId(faultsDirectory, directory);
+  const lines = readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
+    const path = join(directory, entry.name);
     if (entry.isDirectory()) return `d ${recordDirectory(faultsDirectory, path)} ${entry.name}\n`;
     if (!entry.isFile()) return [];
     const file = newId(faultsDirectory, path);
@@ -138,9 +138,9 @@ function idOf(faultsDirectory: string, path: string): string | undefined {
 }
 
 /** The sizes of all files in a directory and its subdirectories. */
-function inventory(folder: string): ReadonlyMap<string, number> {
+function inventory(directory: string): ReadonlyMap<string, number> {
   return new Map(
-    readdirSync(folder, { recursive: true, withFileTypes: true }).flatMap((entry) => {
+    readdirSync(directory, { recursive: true, withFileTypes: true }).flatMap((entry) => {
       if (!entry.isFile()) return [];
       const path = join(entry.parentPath, entry.name);
       return [[path, statSync(path).size] as const];

@@ -41,12 +41,12 @@ export function describeWithPreloading(title: string, suite: () => void): void {
 export function compileLibrary(name: string): string {
   const source = join(repositoryRoot, "tests/faults/disks-and-clocks", `${name}.c`);
   const version = createHash("sha256").update(readFileSync(source)).digest("hex").slice(0, 16);
-  const folder = join(repositoryRoot, "node_modules", ".cache", "quorate-faults-shim");
-  const library = join(folder, `${name}-${version}.so`);
+  const directory = join(repositoryRoot, "node_modules", ".cache", "quorate-faults-shim");
+  const library = join(directory, `${name}-${version}.so`);
   if (existsSync(library)) return library;
-  mkdirSync(folder, { recursive: true });
+  mkdirSync(directory, { recursive: true });
   // Compiles to a temporary name first, because another worker may do the same at the same time.
-  const unfinished = join(folder, `${name}-${version}-${process.pid}.so`);
+  const unfinished = join(directory, `${name}-${version}-${process.pid}.so`);
   execFileSync("cc", [...FLAGS, "-o", unfinished, source, "-lpthread", "-ldl"], { stdio: "pipe" });
   renameSync(unfinished, library);
   return library;

@@ -15,7 +15,7 @@ import { eventually } from "./eventually";
 import { NatsCaller } from "./nats-caller";
 import { freePorts } from "./ports";
 import { nodeExecutable, serviceMain } from "./repository";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "./temporary-directory";
 import { untilWritable } from "./until-writable";
 
 const STOP_MS = 20_000;
@@ -51,10 +51,10 @@ export interface QuorateOptions {
   /** Turns event subjects on or off. Default: as in `quorate dev`. */
   readonly eventSubjects?: "on" | "off";
   /** The directory for the data. The cluster deletes it at the end. Default: a new temporary directory. */
-  readonly folder?: TemporaryFolder;
+  readonly directory?: TemporaryDirectory;
   /** A workspace with compiled services. Default: this one. */
   readonly build?: string;
-  /** True: start with the data that an earlier cluster has left in `folder`. */
+  /** True: start with the data that an earlier cluster has left in `directory`. */
   readonly keepData?: boolean;
   /** More flags for `quorate dev`. Without them, the cluster has the defaults that users get. */
   readonly flags?: readonly string[];
@@ -101,26 +101,26 @@ export interface AddressedCluster extends Pick<
  * `--auto-heal` itself, on or off.
  */
 export class QuorateCluster implements AsyncDisposable {
-  readonly #folder: TemporaryFolder;
+  readonly #directory: TemporaryDirectory;
   readonly #seenPids = new Set<number>();
   readonly #environment: Readonly<Record<string, string>>;
   readonly #program: string;
   readonly #mayQuarantine: boolean;
   readonly dataDir: string;
 
-  private constructor(folder: TemporaryFolder, options: Partial<QuorateOptions>) {
-    this.#folder = folder;
+  private constructor(directory: TemporaryDirectory, options: Partial<QuorateOptions>) {
+    this.#directory = directory;
     this.#environment = options.environment ?? {};
     this.#program = serviceMain("quorate", options.build);
     this.#mayQuarantine = options.flags?.includes("--auto-heal") ?? false;
-    this.dataDir = join(folder.path, "data");
+    this.dataDir = join(directory.path, "data");
   }
 
   /** @throws {Error} The cluster did not start. The message contains the output of the command. */
   static async start(options: QuorateOptions): Promise<QuorateCluster> {
     if (!existsSync(serviceMain("quorate")))
       throw new Error("Cannot start Quorate: run `npm run build` first");
-    const cluster = new QuorateCluster(options.folder ?? (await temporaryFolder("cluster")), options);
+    const cluster = new QuorateCluster(options.directory ?? (await temporaryDirectory("cluster")), options);
     try {
       await cluster.#startAll(options);
       return cluster;
@@ -131,11 +131,11 @@ export class QuorateCluster implements AsyncDisposable {
   }
 
   /**
-   * A cluster that another process starts, with its data in `data` of `folder`. This object only observes it and
+   * A cluster that another process starts, with its data in `data` of `directory`. This object only observes it and
    * disposes of it.
    */
-  static in(folder: TemporaryFolder): QuorateCluster {
-    return new QuorateCluster(folder, {});
+  static in(directory: TemporaryDirectory): QuorateCluster {
+    return new QuorateCluster(directory, {});
   }
 
   async #startAll(options: QuorateOptions): Promise<void> {
@@ -243,7 +243,7 @@ export class QuorateCluster implements AsyncDisposable {
       if (!(await this.#killAll())) for (const pid of pids) if (isRunning(pid)) process.kill(pid, "SIGKILL");
     }
     const quarantined = globSync("*/{set-aside,state.damaged}-*", { cwd: this.dataDir });
-    await this.#folder[Symbol.asyncDispose]();
+    await this.#directory[Symbol.asyncDispose]();
     if (quarantined.length > 0 && !this.#mayQuarantine)
       throw new Error(`Members have found damage that the test didn't expect: ${quarantined.join(", ")}`);
   }

@@ -3,12 +3,12 @@ import { dirname, join } from "node:path";
 
 /** The root directory of the workspace. Searched upwards, because this file also runs from `tests/dist`. */
 export const repositoryRoot = ((): string => {
-  let folder = __dirname;
-  while (!existsSync(join(folder, "nx.json"))) {
-    if (folder === dirname(folder)) throw new Error(`Cannot find the workspace root above ${__dirname}`);
-    folder = dirname(folder);
+  let directory = __dirname;
+  while (!existsSync(join(directory, "nx.json"))) {
+    if (directory === dirname(directory)) throw new Error(`Cannot find the workspace root above ${__dirname}`);
+    directory = dirname(directory);
   }
-  return folder;
+  return directory;
 })();
 
 /** The pinned Node version that services use. The `node` on the PATH may be another version. */

@@ -2,9 +2,9 @@ import { join } from "node:path";
 
 import { run, type Finished } from "./child-process";
 import { MemberCluster, type MemberClusterOptions } from "./member-cluster";
-import { certificatesFolder, Operator, type OperatedCluster } from "./operator";
+import { certificatesDirectory, Operator, type OperatedCluster } from "./operator";
 import { nodeExecutable, serviceMain } from "./repository";
-import type { TemporaryFolder } from "./temporary-directory";
+import type { TemporaryDirectory } from "./temporary-directory";
 
 export interface SecuredOptions extends Omit<MemberClusterOptions, "isEncrypted"> {
   /** The number of additional members that may join later. */
@@ -17,14 +17,14 @@ export class SecuredMembers implements OperatedCluster, AsyncDisposable {
 
   private constructor(
     readonly members: MemberCluster,
-    private readonly certificates: TemporaryFolder,
+    private readonly certificates: TemporaryDirectory,
   ) {
     this.operator = new Operator(this, certificates.path);
   }
 
   /** The members are not started. */
   static async plan(options: SecuredOptions): Promise<SecuredMembers> {
-    const certificates = await certificatesFolder();
+    const certificates = await certificatesDirectory();
     const flags = ["--election-timeout=500", "--bcrypt-cost=4", ...(options.flags ?? [])];
     const members = await MemberCluster.plan(
       { ...options, flags, certificates: certificates.path },

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { CapturedOutput, killAndWait } from "./child-process";
 import { eventually } from "./eventually";
 import { findProgram } from "./etcd-server";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "./temporary-directory";
 
 /** Prints each message with the process that sent it. Node has no datagram sockets for unix addresses. */
 const RECEIVER = `
@@ -24,17 +24,17 @@ export class ServiceManager implements AsyncDisposable {
 
   private constructor(
     readonly notifySocket: string,
-    private readonly folder: TemporaryFolder,
+    private readonly directory: TemporaryDirectory,
     private readonly receiver: ChildProcess,
     private readonly output: CapturedOutput,
   ) {}
 
   /** @param kind An abstract address begins with "@", and is no file. */
   static async start(kind: "file" | "abstract"): Promise<ServiceManager> {
-    const folder = await temporaryFolder("notify");
-    const path = kind === "file" ? join(folder.path, "notify") : `@${folder.path}`;
+    const directory = await temporaryDirectory("notify");
+    const path = kind === "file" ? join(directory.path, "notify") : `@${directory.path}`;
     const receiver = spawn("python3", ["-c", RECEIVER, path], { stdio: ["ignore", "pipe", "inherit"] });
-    const manager = new ServiceManager(path, folder, receiver, new CapturedOutput(receiver));
+    const manager = new ServiceManager(path, directory, receiver, new CapturedOutput(receiver));
     await eventually("the receiver", { withinMs: 30_000 }, () => manager.output.stdout !== "");
     return manager;
   }
@@ -47,6 +47,6 @@ export class ServiceManager implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await killAndWait(this.receiver);
-    await this.folder[Symbol.asyncDispose]();
+    await this.directory[Symbol.asyncDispose]();
   }
 }

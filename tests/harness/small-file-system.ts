@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "./temporary-directory";
 
 /** Like `describe`, but skipped if `smallFileSystem` doesn't work: only root can mount a file system. */
 export function onLinuxAsRoot(title: string, suite: () => void): void {
@@ -24,8 +24,8 @@ export function fillUp(path: string): void {
 }
 
 /** Creates a file system in memory, with its own directory. `name` is the last part of its path. */
-export async function smallFileSystem(size: string, name = "mount"): Promise<TemporaryFolder> {
-  const parent = await temporaryFolder("disk");
+export async function smallFileSystem(size: string, name = "mount"): Promise<TemporaryDirectory> {
+  const parent = await temporaryDirectory("disk");
   const path = join(parent.path, name);
   mkdirSync(path);
   execFileSync("mount", ["-t", "tmpfs", "-o", `size=${size}`, "tmpfs", path]);

@@ -16,16 +16,16 @@ export class TeamBrokers implements AsyncDisposable {
   readonly #running = new AsyncDisposableStack();
 
   private constructor(
-    private readonly folder: string,
+    private readonly directory: string,
     readonly ports: readonly number[],
     private readonly routePorts: readonly number[],
   ) {}
 
   /** @param directory The directory for the brokers' configuration. */
-  static async plan(folder: string, count: number): Promise<TeamBrokers> {
+  static async plan(directory: string, count: number): Promise<TeamBrokers> {
     const ports = await freePorts(2 * count);
-    mkdirSync(folder, { recursive: true });
-    return new TeamBrokers(folder, ports.slice(0, count), ports.slice(count));
+    mkdirSync(directory, { recursive: true });
+    return new TeamBrokers(directory, ports.slice(0, count), ports.slice(count));
   }
 
   get urls(): string[] {
@@ -38,11 +38,11 @@ export class TeamBrokers implements AsyncDisposable {
    * @param shared The configuration that all have in common.
    */
   async start(shared: string): Promise<void> {
-    const files = { cert: join(this.folder, "server.crt"), key: join(this.folder, "server.key") };
+    const files = { cert: join(this.directory, "server.crt"), key: join(this.directory, "server.key") };
     writePair(files, this.authority.issue({ hosts: ["127.0.0.1", "localhost"] }));
     const routes = this.routePorts.map((port) => `"nats://127.0.0.1:${port}"`).join();
     const logs = this.ports.map((port, index) => {
-      const path = join(this.folder, `b${index + 1}.conf`);
+      const path = join(this.directory, `b${index + 1}.conf`);
       const ownConfig = [
         `listen: 127.0.0.1:${port}`,
         `tls { cert_file: "${files.cert}", key_file: "${files.key}", timeout: 10 }`,

@@ -3,11 +3,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 /** A directory that is deleted with its content when it is disposed of. */
-export interface TemporaryFolder extends AsyncDisposable {
+export interface TemporaryDirectory extends AsyncDisposable {
   readonly path: string;
 }
 
-export async function temporaryFolder(purpose: string): Promise<TemporaryFolder> {
+export async function temporaryDirectory(purpose: string): Promise<TemporaryDirectory> {
   const path = await mkdtemp(join(tmpdir(), `quorate-${purpose}-`));
   return {
     path,

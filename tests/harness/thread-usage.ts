@@ -16,11 +16,11 @@ export function threadUsage(pids: readonly number[]): ReadonlyMap<string, Thread
   const usage = new Map<string, ThreadUsage>();
   for (const pid of pids) {
     for (const thread of namesIn(`/proc/${pid}/task`)) {
-      const folder = `/proc/${pid}/task/${thread}`;
-      const [nanoseconds = "", waited] = readOrEmpty(`${folder}/schedstat`).split(" ");
-      const switches = /^voluntary_ctxt_switches:\s+(\d+)$/m.exec(readOrEmpty(`${folder}/status`))?.[1];
+      const directory = `/proc/${pid}/task/${thread}`;
+      const [nanoseconds = "", waited] = readOrEmpty(`${directory}/schedstat`).split(" ");
+      const switches = /^voluntary_ctxt_switches:\s+(\d+)$/m.exec(readOrEmpty(`${directory}/status`))?.[1];
       if (nanoseconds === "" || switches === undefined) continue;
-      const name = `${thread} ${readOrEmpty(`${folder}/comm`).trim()}`;
+      const name = `${thread} ${readOrEmpty(`${directory}/comm`).trim()}`;
       usage.set(name, {
         cpuMs: Number(nanoseconds) / 1e6,
         waitMs: Number(waited) / 1e6,
@@ -65,9 +65,9 @@ export function usedSince(
   return sums;
 }
 
-function namesIn(folder: string): readonly string[] {
+function namesIn(directory: string): readonly string[] {
   try {
-    return readdirSync(folder);
+    return readdirSync(directory);
   } catch {
     return [];
   }

@@ -6,15 +6,15 @@ import { startNatsServer } from "@quorate/testing";
 import { brokerAccess, NatsTransport, type BrokerSettings } from "@quorate/transport-nats";
 import { eventually } from "../harness/eventually";
 import { TestAuthority, writePair } from "../harness/test-authority";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 
 /**
  * A broker and its client trust exactly one certificate of each other. Both are replaced while the broker is down, and the client's key
  * comes after its certificate, as a renewal may do it.
  */
 it("a service connects again with renewed certificates and a renewed CA", async () => {
-  await using folder = await temporaryFolder("certificates");
-  const at = (name: string): string => join(folder.path, `${name}.pem`);
+  await using directory = await temporaryDirectory("certificates");
+  const at = (name: string): string => join(directory.path, `${name}.pem`);
   const renew = (name: string): (() => void) => {
     const { cert, key } = selfSignedCertificate({ hosts: ["127.0.0.1"] });
     writeFileSync(at(name), cert);
@@ -49,9 +49,9 @@ it("a service connects again with renewed certificates and a renewed CA", async 
 });
 
 it("a failure of TLS names its remedy, and a tls:// address is never used in the clear", async () => {
-  await using folder = await temporaryFolder("certificates");
+  await using directory = await temporaryDirectory("certificates");
   await using stack = new AsyncDisposableStack();
-  const [cert, key, ca] = ["cert", "key", "ca"].map((name) => join(folder.path, name)) as [
+  const [cert, key, ca] = ["cert", "key", "ca"].map((name) => join(directory.path, name)) as [
     string,
     string,
     string,

@@ -15,7 +15,7 @@ import { BrokerProbe, PLAIN, textOf, type Attempt } from "../harness/broker-prob
 import { run, succeed } from "../harness/child-process";
 import { runNscScript } from "../harness/nsc-stand-in";
 import { nodeExecutable, serviceMain } from "../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../harness/temporary-directory";
 
 /** The first characters of an nkey, which name its user in inboxes. */
 const LOGIN = /nkey: "(U\w{15})\w{40}"/;
@@ -47,13 +47,13 @@ const WIDE = [
 // Goal: the generated broker configuration allows every user what it needs and nothing else. Method: users of all roles
 // try to publish and subscribe, also in queue groups, to samples of all kinds of subjects on a real broker.
 describe("a broker with the users of quorate broker-config", () => {
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let server: NatsServer;
   let text: string;
   let printed: string;
 
   beforeAll(async () => {
-    folder = await temporaryFolder("permissions");
+    directory = await temporaryDirectory("permissions");
     const flags = Object.values(USERS).flat();
     const { exitCode, stderr, stdout } = await run(
       nodeExecutable,
@@ -63,7 +63,7 @@ describe("a broker with the users of quorate broker-config", () => {
         "--cluster",
         SAMPLE_CLUSTER,
         "--out",
-        folder.path,
+        directory.path,
         "--any-client",
         ...flags,
       ],
@@ -71,13 +71,13 @@ describe("a broker with the users of quorate broker-config", () => {
     );
     expect([exitCode, stderr]).toEqual([0, ""]);
     printed = stdout;
-    text = readFileSync(join(folder.path, "permissions.conf"), "utf8");
+    text = readFileSync(join(directory.path, "permissions.conf"), "utf8");
     server = await startNatsServer({ config: text });
   }, 30_000);
 
   afterAll(async () => {
     await server?.stop();
-    await folder?.[Symbol.asyncDispose]();
+    await directory?.[Symbol.asyncDispose]();
   });
 
   const samples = Object.values(SUBJECT_SAMPLES).flat();
@@ -113,7 +113,7 @@ describe("a broker with the users of quorate broker-config", () => {
   it.each(Object.keys(USERS) as BrokerRole[])("allows a %s what it needs, and nothing else", async (role) => {
     await using user = await BrokerProbe.connect(
       server.url,
-      join(folder.path, "credentials", `${role}-x.nkey`),
+      join(directory.path, "credentials", `${role}-x.nkey`),
     );
     await expectPermissions(user, role, loginOf(role));
   });
@@ -121,7 +121,7 @@ describe("a broker with the users of quorate broker-config", () => {
   it.each(["--operator-mode", "--own-operator"])(
     "gives the same permissions with %s",
     async (mode) => {
-      await using out = await temporaryFolder("operator");
+      await using out = await temporaryDirectory("operator");
       await using owned = new AsyncDisposableStack();
       const flags = [`--cluster=${SAMPLE_CLUSTER}`, `--out=${out.path}`, "--account=Q", mode];
       await succeed(nodeExecutable, [

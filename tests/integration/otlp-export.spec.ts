@@ -7,7 +7,7 @@ import { testCertificate, testKey, TraceCollector } from "@quorate/testing";
 
 import { run, type Finished } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 
 const TRACE = { traceId: "a".repeat(32), spanId: "b".repeat(16) };
 
@@ -17,10 +17,10 @@ function logging(
   script: string,
   variables: Record<string, string> = {},
 ): Promise<Finished> {
-  const folder = join(repositoryRoot, "libs/telemetry/dist");
+  const directory = join(repositoryRoot, "libs/telemetry/dist");
   const program = `
-    const logger = require(${JSON.stringify(join(folder, "start-log"))}).startLog({ service: "raft-node", name: "n1", level: "info" }, process.env.DATA_DIR);
-    const { dropped } = require(${JSON.stringify(join(folder, "export-failures"))}).EXPORT_FAILURES;
+    const logger = require(${JSON.stringify(join(directory, "start-log"))}).startLog({ service: "raft-node", name: "n1", level: "info" }, process.env.DATA_DIR);
+    const { dropped } = require(${JSON.stringify(join(directory, "export-failures"))}).EXPORT_FAILURES;
     const until = async (isTrue) => { while (!isTrue()) await timers.promises.setTimeout(10); };
     // A busy machine may need more than the time that an exit gives the collector.
     const waitLongerAtExit = (wait = Atomics.wait) => (Atomics.wait = (cells, at, value, ms) => wait(cells, at, value, ms * 100));
@@ -105,8 +105,8 @@ describe("the export of the log", () => {
 
   it("gives processes of one name different ids, which last as long as their data directory", async () => {
     await using collector = await TraceCollector.start();
-    await using one = await temporaryFolder("otlp");
-    await using other = await temporaryFolder("otlp");
+    await using one = await temporaryDirectory("otlp");
+    await using other = await temporaryDirectory("otlp");
     for (const { path } of [one, other, one])
       await logging(collector, "waitLongerAtExit();", { DATA_DIR: path });
     const [first, second, restarted] = collector.logs.map(({ resource }) => resource["service.instance.id"]);
@@ -200,8 +200,8 @@ describe("the export of the log", () => {
   );
 
   it("sends nothing while its authority's file is missing, and then uses mTLS", async () => {
-    await using folder = await temporaryFolder("otlp");
-    const [authority, file] = [testCertificate("authority"), join(folder.path, "ca.pem")];
+    await using directory = await temporaryDirectory("otlp");
+    const [authority, file] = [testCertificate("authority"), join(directory.path, "ca.pem")];
     await using collector = await TraceCollector.start({
       ca: readFileSync(authority),
       cert: readFileSync(testCertificate("server")),

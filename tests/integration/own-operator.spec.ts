@@ -6,11 +6,11 @@ import { startNatsServer } from "@quorate/testing";
 import { BrokerProbe } from "../harness/broker-probe";
 import { succeed } from "../harness/child-process";
 import { nodeExecutable, serviceMain } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 
 describe("a broker with the operator of quorate broker-config", () => {
   it("ends the access of removed, narrowed and replaced JWTs at a reload, and keeps the others", async () => {
-    await using out = await temporaryFolder("operator");
+    await using out = await temporaryDirectory("operator");
     await using owned = new AsyncDisposableStack();
     const common = ["broker-config", "--cluster=c", "--account=Q", "--members=all", `--out=${out.path}`];
     const write = (...flags: string[]): Promise<string> =>

@@ -14,24 +14,24 @@ import {
 import { eventually } from "../harness/eventually";
 import { NatsOperator } from "../harness/nats-operator";
 import { startReloadedBroker, type ReloadedBroker } from "../harness/reloaded-broker";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 import { TestAuthority, writePair } from "../harness/test-authority";
 
 const WAIT = { withinMs: 30_000 };
 jest.setTimeout(90_000);
 
 let stack: AsyncDisposableStack;
-let folder: string;
+let directory: string;
 let broker: ReloadedBroker;
 let transport: Transport;
 let notices: TransportNotice[];
 
-const at = (name: string): string => join(folder, name);
+const at = (name: string): string => join(directory, name);
 const write = (text: string, name = "secret"): void => writeFileSync(at(name), text, { mode: 0o600 });
 
 beforeEach(async () => {
   stack = new AsyncDisposableStack();
-  folder = stack.use(await temporaryFolder("renewal")).path;
+  directory = stack.use(await temporaryDirectory("renewal")).path;
   notices = [];
 });
 afterEach(() => stack.disposeAsync());

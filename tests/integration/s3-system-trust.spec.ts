@@ -6,12 +6,12 @@ import { join } from "node:path";
 
 import { run } from "../harness/child-process";
 import { nodeExecutable, serviceMain } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 import { TestAuthority } from "../harness/test-authority";
 
 // Node reads the CAs of the system once, so this takes processes. SSL_CERT_FILE stands for the system's file.
 it("trusts a server of S3 only if the system knows its CA", async () => {
-  await using folder = await temporaryFolder("trust");
+  await using directory = await temporaryDirectory("trust");
   const authority = new TestAuthority("company");
   await using server = createServer(authority.issue(), (_request, response) =>
     response.end("<ListBucketResult></ListBucketResult>"),
@@ -21,7 +21,7 @@ it("trusts a server of S3 only if the system knows its CA", async () => {
   const environment = {
     AWS_ACCESS_KEY_ID: "k",
     AWS_SECRET_ACCESS_KEY: "s",
-    SSL_CERT_FILE: join(folder.path, "ca.crt"),
+    SSL_CERT_FILE: join(directory.path, "ca.crt"),
   };
   const listWith = ({ pair }: TestAuthority) => {
     writeFileSync(environment.SSL_CERT_FILE, pair.cert);

@@ -23,7 +23,7 @@ export async function startProxies({ machines, first }: Kubernetes): Promise<voi
 
 /** Serves the names of the pods of headless Services with dnsmasq, in place of CoreDNS. */
 export function startNameServer(cluster: Kubernetes): AsyncDisposable {
-  const hosts = join(cluster.folder, "hosts");
+  const hosts = join(cluster.directory, "hosts");
   writeFileSync(hosts, "");
   const flags = [
     "--keep-in-foreground",

@@ -48,7 +48,7 @@ export function isReady({ metadata, status: { conditions = [] } }: Pod): boolean
 /** Machines on one bridge, of which kubeadm makes a cluster. `kubectl` and `helm` then reach it from every shell. */
 export class Kubernetes implements AsyncDisposable {
   readonly machines: Machine[] = [];
-  folder = "";
+  directory = "";
   readonly #token = `${randomBytes(3).toString("hex")}.${randomBytes(8).toString("hex")}`;
   readonly #certificateKey = randomBytes(32).toString("hex");
   #version = "";
@@ -61,15 +61,15 @@ export class Kubernetes implements AsyncDisposable {
     const root = process.env["QUORATE_NODES"];
     if (root === undefined)
       throw new Error("These tests change their network. Run them with `npm run test:kubernetes`.");
-    this.folder = mkdtempSync(join(root, "cluster-"));
-    process.env["KUBECONFIG"] = join(this.folder, "admin.conf");
+    this.directory = mkdtempSync(join(root, "cluster-"));
+    process.env["KUBECONFIG"] = join(this.directory, "admin.conf");
     this.#version = await shell("kubeadm version -o short");
     await shell(`
       ip link add lan address 02:00:00:00:00:01 up type bridge
       ip address add ${ROUTER}/24 dev lan
       echo 1 > /proc/sys/net/ipv4/ip_forward`);
     for (let number = 1; number <= count; number += 1) {
-      const machine = new Machine(number, this.folder);
+      const machine = new Machine(number, this.directory);
       this.machines.push(machine);
       await machine.powerOn();
       await machine.shell(`
@@ -221,10 +221,10 @@ export class Kubernetes implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    if (this.folder === "") return;
+    if (this.directory === "") return;
     for (const machine of this.machines) await machine.powerOff();
     await shell("ip link delete lan");
-    rmSync(this.folder, { recursive: true });
+    rmSync(this.directory, { recursive: true });
   }
 
   #kubeadm(machine: Machine, command: string, ...documents: readonly object[]): Promise<string> {

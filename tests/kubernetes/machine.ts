@@ -18,10 +18,10 @@ export class Machine {
   readonly #pods: string;
   #process: ChildProcess | undefined;
 
-  constructor(number: number, folder: string) {
+  constructor(number: number, directory: string) {
     this.name = `node${number}`;
     this.address = `10.99.0.${10 + number}`;
-    this.disk = join(folder, this.name);
+    this.disk = join(directory, this.name);
     this.#pods = `10.244.${number}.0/24`;
     const ipam = {
       type: "host-local",

@@ -20,7 +20,7 @@ describe("a control plane with the patch", () => {
   });
 
   scene.step("is upgraded with the patch", async () => {
-    const next = join(cluster.folder, "patches");
+    const next = join(cluster.directory, "patches");
     await shell(`cp -r ${patches} ${next}; sed -i s/0.4.0/${NEXT_TAG}/ ${next}/*`);
     await cluster.upgrade(next);
     await untilStoreRuns(cluster, `quorate:${NEXT_TAG}`);

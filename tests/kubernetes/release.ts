@@ -26,7 +26,7 @@ export class Release {
   /** Makes the namespace, with the Secrets and volumes that an operator provides. All releases share one directory of backups. */
   async prepare(): Promise<void> {
     const { namespace } = this;
-    const { folder } = this.scene.cluster;
+    const { directory } = this.scene.cluster;
     await shell(
       `kubectl create namespace ${namespace}; kubectl label namespace ${namespace} pod-security.kubernetes.io/enforce=restricted`,
     );
@@ -42,17 +42,17 @@ export class Release {
       secret("store-client", NAME, `*.${NAME}-peers`),
       secret("store-peer", `*.${NAME}-peers`),
       secret("store-brokers", `*.${NAME}-brokers`),
-      ...disks.map((name) => volume(name, join(folder, "volumes", name), "ReadWriteOnce")),
-      volume(`${namespace}-backups`, join(folder, "backups"), "ReadWriteMany"),
+      ...disks.map((name) => volume(name, join(directory, "volumes", name), "ReadWriteOnce")),
+      volume(`${namespace}-backups`, join(directory, "backups"), "ReadWriteMany"),
       { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "backups" }, spec: claim },
     );
     await this.kubectl(`create secret generic store-key --from-literal key=${"5a".repeat(32)}`);
-    await shell(`ln -sfn ${repositoryRoot}/infra ${folder}/infra`);
+    await shell(`ln -sfn ${repositoryRoot}/infra ${directory}/infra`);
   }
 
   /** Runs commands of the README, in this release's namespace. */
   follow(lines: string): Promise<string> {
-    return shell(`cd ${this.scene.cluster.folder}; PATH=${repositoryRoot}/services/quorate/bin:$PATH
+    return shell(`cd ${this.scene.cluster.directory}; PATH=${repositoryRoot}/services/quorate/bin:$PATH
       ${lines.replaceAll(/(-n|--namespace) store\b/g, `$1 ${this.namespace}`)}`);
   }
 
@@ -100,8 +100,8 @@ export class Release {
 
   /** Runs a command of `quorate` in the first member's pod. */
   quorate(words: string): Promise<string> {
-    const folder = this.topology === "stacked" ? "--data-dir /data/quorate" : "";
-    return this.kubectl(`exec ${NAME}-0 -c member -- quorate ${words} ${folder}`);
+    const directory = this.topology === "stacked" ? "--data-dir /data/quorate" : "";
+    return this.kubectl(`exec ${NAME}-0 -c member -- quorate ${words} ${directory}`);
   }
 
   pods(component?: string): Promise<Pod[]> {

@@ -100,11 +100,11 @@ export class Scene {
   }
 
   async #keepLogs(): Promise<string> {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-node-logs-"));
+    const directory = mkdtempSync(join(tmpdir(), "quorate-node-logs-"));
     for (const { disk, name } of this.cluster.machines)
-      await shell(`cp -r ${disk}/var/log ${folder}/${name} || true`);
-    if (this.cluster.folder !== "")
-      await shell(`kubectl get pods,events -A -o wide --request-timeout 10s &> ${folder}/pods || true`);
-    return folder;
+      await shell(`cp -r ${disk}/var/log ${directory}/${name} || true`);
+    if (this.cluster.directory !== "")
+      await shell(`kubectl get pods,events -A -o wide --request-timeout 10s &> ${directory}/pods || true`);
+    return directory;
   }
 }

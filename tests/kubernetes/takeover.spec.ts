@@ -21,7 +21,7 @@ describe("three control planes with etcd", () => {
   scene.step("start", async () => {
     await cluster.boot(3);
     // etcd before 3.5.11 lacks the paths of kubeadm's probes.
-    const patches = join(cluster.folder, "patches");
+    const patches = join(cluster.directory, "patches");
     const changes = ["startup", "liveness", "readiness"].map((probe) => ({
       op: "replace",
       path: `/spec/containers/0/${probe}Probe/httpGet/path`,

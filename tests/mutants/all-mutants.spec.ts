@@ -35,8 +35,8 @@ describe("planted bugs", () => {
       const [project, pattern] = suite.slice("unit:".length).split("/") as [string, string | undefined];
       const specs = ["libs", "services"]
         .map((group) => join(root, group, project, "src"))
-        .filter((folder) => existsSync(folder))
-        .flatMap((folder) => readdirSync(folder, { recursive: true, encoding: "utf8" }))
+        .filter((directory) => existsSync(directory))
+        .flatMap((directory) => readdirSync(directory, { recursive: true, encoding: "utf8" }))
         .filter((path) => path.endsWith(".spec.ts") && path.includes(pattern ?? ""));
       expect([suite, specs.length > 0]).toEqual([suite, true]);
     }

@@ -1,6 +1,6 @@
 import type { Mutant } from "./mutant";
 
-const FOLDER = "libs/lifecycle/src/recovery-plan";
+const DIRECTORY = "libs/lifecycle/src/recovery-plan";
 const unsimulated = "it never loses its quorum for good";
 const PLANNER = { suites: ["unit:lifecycle/recovery-plan"], unsimulated } as const;
 const LIVES = { suites: ["lives"], unsimulated } as const;
@@ -10,7 +10,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-ignores-living-cluster",
     breaks: "a cluster with a leader or a majority is not recovered",
-    file: `${FOLDER}/choose-copy.ts`,
+    file: `${DIRECTORY}/choose-copy.ts`,
     find: "if (sign === undefined) return survey;",
     replace: "if (sign === undefined || isFenced === false) return survey;",
     ...LIVES,
@@ -18,7 +18,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-mixes-clusters",
     breaks: "directories of different clusters are refused",
-    file: `${FOLDER}/choose-copy.ts`,
+    file: `${DIRECTORY}/choose-copy.ts`,
     find: "clusterIds.length > 1",
     replace: "false",
     ...PLANNER,
@@ -26,7 +26,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-ignores-unasked-member",
     breaks: "a member that runs and may have more is not passed over",
-    file: `${FOLDER}/choose-copy.ts`,
+    file: `${DIRECTORY}/choose-copy.ts`,
     find: "notAsked.length > 0 && ",
     replace: "false && ",
     ...PLANNER,
@@ -34,7 +34,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-guesses-in-a-cycle",
     breaks: "only the operator chooses among clusters that have replaced each other",
-    file: `${FOLDER}/choose-copy.ts`,
+    file: `${DIRECTORY}/choose-copy.ts`,
     find: "supersedes(lineage, chosen.lineage)",
     replace: "false",
     ...PLANNER,
@@ -42,7 +42,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-takes-copy-of-other-machine",
     breaks: "a fuller copy on another machine is named",
-    file: `${FOLDER}/choose-copy.ts`,
+    file: `${DIRECTORY}/choose-copy.ts`,
     find: "chosen.folder === undefined && !isBackup",
     replace: "false",
     ...PLANNER,
@@ -50,7 +50,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-ignores-unreadable-copy",
     breaks: "data or backups that can't be read are not passed over",
-    file: `${FOLDER}/choose-copy.ts`,
+    file: `${DIRECTORY}/choose-copy.ts`,
     find: "needs.length > 0 && ",
     replace: "false && ",
     ...PLANNER,
@@ -58,7 +58,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-keeps-short-log",
     breaks: "--keep needs a log that can go on",
-    file: `${FOLDER}/choose-copy.ts`,
+    file: `${DIRECTORY}/choose-copy.ts`,
     find: "otherSide !== undefined && !isInPlace",
     replace: "false",
     ...PLANNER,
@@ -66,7 +66,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-overwrites-etcd",
     breaks: "the data of etcd are not replaced by a backup",
-    file: `${FOLDER}/choose-copy.ts`,
+    file: `${DIRECTORY}/choose-copy.ts`,
     find: "hasEtcdData && record",
     replace: "false && record",
     ...PLANNER,
@@ -74,7 +74,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-ignores-split-brain",
     breaks: "a side of a split brain is recovered only with --keep",
-    file: `${FOLDER}/plan-recovery.ts`,
+    file: `${DIRECTORY}/plan-recovery.ts`,
     find: "side !== undefined && options.keep !== true",
     replace: "false",
     ...PLANNER,
@@ -82,7 +82,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-does-not-watch-witness",
     breaks: "a voter that is known only by its notes gets the time to write the next one",
-    file: `${FOLDER}/plan-recovery.ts`,
+    file: `${DIRECTORY}/plan-recovery.ts`,
     find: " && mayBeAlive(before, survey)",
     replace: " && false",
     ...PLANNER,
@@ -90,7 +90,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-ignores-new-note",
     breaks: "a voter that writes to the witness stops the recovery",
-    file: `${FOLDER}/plan-recovery.ts`,
+    file: `${DIRECTORY}/plan-recovery.ts`,
     find: "noteRefusal !== undefined && !isClone",
     replace: "false",
     ...PLANNER,
@@ -98,7 +98,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-ignores-unreadable-witness",
     breaks: "a witness that can't be read is not passed over",
-    file: `${FOLDER}/plan-recovery.ts`,
+    file: `${DIRECTORY}/plan-recovery.ts`,
     find: "!isFullyRead(witness) && ",
     replace: "false && ",
     ...PLANNER,
@@ -106,7 +106,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-restores-under-running-node",
     breaks: "no copy is restored under a raft-node that runs",
-    file: `${FOLDER}/plan-recovery.ts`,
+    file: `${DIRECTORY}/plan-recovery.ts`,
     find: " && isSeparateNode && isRunning",
     replace: " && false",
     ...PLANNER,
@@ -114,7 +114,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-trusts-survey-after-watch",
     breaks: "--yes looks again after the watch of the witness",
-    file: `${FOLDER}/plan-recovery.ts`,
+    file: `${DIRECTORY}/plan-recovery.ts`,
     find: " && facts.answers.laterWitness === undefined",
     replace: "",
     ...PLANNER,
@@ -122,7 +122,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-does-not-look-again",
     breaks: "members that return while the prompt is open stop the recovery",
-    file: `${FOLDER}/plan-recovery.ts`,
+    file: `${DIRECTORY}/plan-recovery.ts`,
     find: "checkAgain(facts, confirmed, side) ?? ",
     replace: "",
     needsWitness: true,
@@ -131,7 +131,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-overwrites-other-order",
     breaks: "another operator's recovery is not replaced",
-    file: `${FOLDER}/plan-recovery.ts`,
+    file: `${DIRECTORY}/plan-recovery.ts`,
     find: "if (changed !== undefined)",
     replace: "if (false)",
     ...PLANNER,
@@ -139,7 +139,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-ignores-late-copy",
     breaks: "a fuller copy that appears while the prompt is open stops the recovery",
-    file: `${FOLDER}/plan-recovery.ts`,
+    file: `${DIRECTORY}/plan-recovery.ts`,
     find: "choice.chosen.name !== chosen.name || ",
     replace: "",
     ...PLANNER,
@@ -147,7 +147,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-ignores-late-note",
     breaks: "a note that is written while the prompt is open stops the recovery",
-    file: `${FOLDER}/plan-recovery.ts`,
+    file: `${DIRECTORY}/plan-recovery.ts`,
     find: "refuseAfterNewNote(plan.witness, witness, survey) ??",
     replace: "",
     ...PLANNER,
@@ -155,7 +155,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-ignores-late-claim",
     breaks: "a claim that is made while the prompt is open stops the recovery",
-    file: `${FOLDER}/plan-recovery.ts`,
+    file: `${DIRECTORY}/plan-recovery.ts`,
     find: "provesLoss(finding) && ",
     replace: "false && ",
     ...PLANNER,

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { repositoryRoot as root } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 
 /** Compiled, because it starts processes. */
 const command = join(root, "tests/dist/mutants/run-mutants.js");
@@ -40,8 +40,8 @@ describe("npm run mutants", () => {
   }, 120_000);
 
   it("leaves out the planted bugs that a file names as caught, and adds the others to it", async () => {
-    await using folder = await temporaryFolder("mutants");
-    const caught = join(folder.path, "caught");
+    await using directory = await temporaryDirectory("mutants");
+    const caught = join(directory.path, "caught");
     writeFileSync(caught, "read-by-timer\n");
     const { status, output } = run("--specs", "--caught", caught, "self-count-before-fsync", "read-by-timer");
     expect(output).toContain("1 of 1 mutants were caught");

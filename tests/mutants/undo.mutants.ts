@@ -1,6 +1,6 @@
 import type { Mutant } from "./mutant";
 
-const FOLDER = "services/quorate/src/admin/undelete";
+const DIRECTORY = "services/quorate/src/admin/undelete";
 const unsimulated = "it has no controllers of Kubernetes";
 const WITH_KUBERNETES = { suites: ["kubernetes-undo"], unsimulated } as const;
 const PLANNER = { suites: ["unit:quorate/undelete"], unsimulated } as const;
@@ -10,7 +10,7 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
   {
     name: "undo-overwrites-new-object",
     breaks: "an undo leaves an object alone that was created anew",
-    file: `${FOLDER}/undo-step.ts`,
+    file: `${DIRECTORY}/undo-step.ts`,
     find: "object && isAnew && !isChosen && live.createRevision <= plannedAt",
     replace: "false",
     ...WITH_KUBERNETES,
@@ -18,7 +18,7 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
   {
     name: "undo-claim-after-controller",
     breaks: "a StatefulSet can't replace a claim that an undo brings back",
-    file: `${FOLDER}/write-order.ts`,
+    file: `${DIRECTORY}/write-order.ts`,
     find: ".sort((a, b) => rankOf(a) - rankOf(b))",
     replace: ".sort((a, b) => rankOf(b) - rankOf(a))",
     ...PLANNER,
@@ -26,7 +26,7 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
   {
     name: "undo-dependant-before-owner",
     breaks: "an undo brings no object back before its younger owner",
-    file: `${FOLDER}/write-order.ts`,
+    file: `${DIRECTORY}/write-order.ts`,
     find: "stepOf(one) ?? []",
     replace: "[]",
     ...WITH_KUBERNETES,
@@ -34,7 +34,7 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
   {
     name: "undo-overwrites-live-job",
     breaks: "live Jobs, Pods and Leases stay",
-    file: `${FOLDER}/undo-step.ts`,
+    file: `${DIRECTORY}/undo-step.ts`,
     find: "ALWAYS_MANAGED.includes(liveObject.path) || ",
     replace: "",
     ...PLANNER,
@@ -42,7 +42,7 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
   {
     name: "undo-rewinds-status",
     breaks: "a live object keeps its status",
-    file: `${FOLDER}/undo-step.ts`,
+    file: `${DIRECTORY}/undo-step.ts`,
     find: "past: restored ?? past",
     replace: "past",
     ...PLANNER,
@@ -50,7 +50,7 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
   {
     name: "undo-reruns-job",
     breaks: "a Job that would run again needs the user's choice",
-    file: `${FOLDER}/undo-step.ts`,
+    file: `${DIRECTORY}/undo-step.ts`,
     find: ": object.isUnfinished",
     replace: ": false",
     ...PLANNER,
@@ -58,7 +58,7 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
   {
     name: "undo-repeats-run-of-cron-job",
     breaks: "a CronJob repeats no run that has happened before its deletion",
-    file: `${FOLDER}/cron-jobs.ts`,
+    file: `${DIRECTORY}/cron-jobs.ts`,
     find: "!isDue(last)",
     replace: "false",
     ...PLANNER,
@@ -66,7 +66,7 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
   {
     name: "undo-competes-with-controller",
     breaks: "a Pod comes back only with its namespace",
-    file: `${FOLDER}/ownership.ts`,
+    file: `${DIRECTORY}/ownership.ts`,
     find: "!missing.has(namespace) || isUnfinished",
     replace: "isUnfinished",
     ...PLANNER,
@@ -74,7 +74,7 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
   {
     name: "undo-without-safe-order",
     breaks: "--yes alone writes nothing if no order is safe",
-    file: `${FOLDER}/undo-plan.ts`,
+    file: `${DIRECTORY}/undo-plan.ts`,
     find: "...unsafeOrder(order), ",
     replace: "",
     ...PLANNER,
@@ -82,7 +82,7 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
   {
     name: "undo-shares-address",
     breaks: "--yes alone gives no Service a taken address",
-    file: `${FOLDER}/undo-plan.ts`,
+    file: `${DIRECTORY}/undo-plan.ts`,
     find: "holders.has(address)",
     replace: "false",
     ...PLANNER,
@@ -90,7 +90,7 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
   {
     name: "undo-checks-only-keys-of-secrets",
     breaks: "--yes alone writes no value whose encryption key may be gone",
-    file: `${FOLDER}/undo-plan.ts`,
+    file: `${DIRECTORY}/undo-plan.ts`,
     find: "object!.encryptionKey && !usedKeys",
     replace: 'object!.path === "secrets" && object!.encryptionKey && !usedKeys',
     ...PLANNER,

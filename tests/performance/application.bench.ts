@@ -7,7 +7,7 @@ import { parseArgs } from "node:util";
 import { killAndWait } from "../harness/child-process";
 import { buildEarlier } from "../harness/earlier-build";
 import { eventually } from "../harness/eventually";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 import { threadUsage, usedSince } from "../harness/thread-usage";
 import type { Application } from "./application/application-process";
 import { SERVERS, type Servers } from "./application/servers";
@@ -164,8 +164,8 @@ async function main(): Promise<void> {
   const running: [string, Servers][] = [];
   for (const name of names) running.push([name, await SERVERS[name as keyof typeof SERVERS](cleanUp)]);
   if (values.earlier !== undefined) {
-    const folder = cleanUp.use(await temporaryFolder("earlier-build"));
-    const build = await buildEarlier(values.earlier, join(folder.path, "build"));
+    const directory = cleanUp.use(await temporaryDirectory("earlier-build"));
+    const build = await buildEarlier(values.earlier, join(directory.path, "build"));
     running.splice(1, 0, [values.earlier, await SERVERS.services(cleanUp, build)]);
   }
   const remotes = Array.from({ length: PROCESSES }, () => cleanUp.use(new Remote()));

@@ -3,7 +3,7 @@ import { parseArgs } from "node:util";
 
 import { MemberCluster } from "../harness/member-cluster";
 import { processUsage } from "../harness/process-usage";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 import { generateLoad } from "./generate-load";
 import { textTable } from "./text-table";
 
@@ -43,11 +43,11 @@ function settings(): {
 
 async function main(): Promise<void> {
   const { rounds, seconds, callers } = settings();
-  await using folder = await temporaryFolder("audit-bench");
+  await using directory = await temporaryDirectory("audit-bench");
   await using without = await MemberCluster.plan({ members: 1 });
   await using audited = await MemberCluster.plan({ members: 1 });
   without.start("m1");
-  audited.start("m1", "--audit-log", join(folder.path, "audit.log"));
+  audited.start("m1", "--audit-log", join(directory.path, "audit.log"));
   await Promise.all([without.leader(), audited.leader()]);
   const measure = async (members: MemberCluster, count: number): Promise<Measured> => {
     const pids = [members.pidOf("m1")!];

@@ -12,7 +12,7 @@ export interface AgentPlan {
   /** The address of the S3 server. */
   readonly endpoint: string;
   /** For the log and the verifications. */
-  readonly folder: string;
+  readonly directory: string;
   readonly verifySchedule?: string;
   /** The memory limit of its container. */
   readonly limitMib?: number | undefined;
@@ -35,14 +35,14 @@ exec "$@"`;
 export class BenchAgent extends KeptProcess implements AsyncDisposable {
   readonly #logPath: string;
 
-  constructor({ dataDir, endpoint, folder, verifySchedule = "off", limitMib }: AgentPlan) {
-    const logPath = join(folder, "agent.log");
+  constructor({ dataDir, endpoint, directory, verifySchedule = "off", limitMib }: AgentPlan) {
+    const logPath = join(directory, "agent.log");
     const command = [
       ...(limitMib === undefined
         ? []
         : ["unshare", "--mount", "sh", "-c", WITH_LIMIT, `${limitMib * 2 ** 20}`]),
       ...[nodeExecutable, serviceMain("quorate"), "backup", "agent", "--data-dir", dataDir, "--continuous"],
-      ...["--target", targetAt(endpoint), "--unencrypted", "--scratch-directory", folder],
+      ...["--target", targetAt(endpoint), "--unencrypted", "--scratch-directory", directory],
       ...["--full-schedule", "off", "--verify-schedule", verifySchedule],
     ];
     super({ command, logPath });

@@ -9,7 +9,7 @@ import { KeptProcess } from "../harness/supervised-process";
 import { MemberCluster } from "../harness/member-cluster";
 import { peakMemoryMib } from "../harness/process-memory";
 import { nodeExecutable, serviceMain } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 import { untilWritable } from "../harness/until-writable";
 import { textTable } from "./text-table";
 
@@ -41,12 +41,12 @@ function peakMibIn(output: string): string {
 }
 
 async function main(): Promise<void> {
-  await using folder = await temporaryFolder("backup-window");
+  await using directory = await temporaryDirectory("backup-window");
   await using members = await MemberCluster.plan({ members: 1 });
   const { address, dataDir } = members.planOf("m1");
   members.start("m1");
   await untilWritable(address, 60_000);
-  const target = join(folder.path, "backups");
+  const target = join(directory.path, "backups");
   const quorate = ["--import", PRINT_PEAK, serviceMain("quorate")];
   await succeed(nodeExecutable, [...quorate, "backup", "now", "--data-dir", dataDir, "--target", target]);
   await using store = await openBlobStore(target);
@@ -58,7 +58,7 @@ async function main(): Promise<void> {
   let hours = 0;
   for (const days of DAYS) {
     for (; hours < 24 * days; hours += 1) await addHour(repository, real, hours);
-    const logPath = join(folder.path, `agent-${days}.log`);
+    const logPath = join(directory.path, `agent-${days}.log`);
     const agent = new KeptProcess({
       command: [nodeExecutable, ...quorate, "backup", "agent", "--data-dir", dataDir, "--target", target],
       logPath,
@@ -78,7 +78,7 @@ async function main(): Promise<void> {
       "--backup",
       real.id,
       "--data-dir",
-      join(folder.path, `restored-${days}`),
+      join(directory.path, `restored-${days}`),
     ];
     rows.at(-1)!.push(peakMibIn(await succeed(nodeExecutable, [...quorate, "restore", ...flags])));
   }

@@ -4,7 +4,7 @@ import { parseArgs } from "node:util";
 
 import { buildEarlier } from "../harness/earlier-build";
 import { serviceMain } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 import { BulkStore, type Cost } from "./bulk-store";
 import { ClusterTraffic } from "./cluster-traffic";
 import { percentile } from "./load";
@@ -163,7 +163,7 @@ async function main(): Promise<void> {
   const { latency: commit } = values;
   const build =
     commit &&
-    (await buildEarlier(commit, join(stack.use(await temporaryFolder("earlier-build")).path, "build")));
+    (await buildEarlier(commit, join(stack.use(await temporaryDirectory("earlier-build")).path, "build")));
   const rival = await (commit ? start(commit, serviceMain("quorate", build)) : start("etcd", undefined));
   const quorate = await start("Quorate", serviceMain("quorate"));
   await pause(SETTLE_MS);

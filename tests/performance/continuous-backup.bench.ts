@@ -9,7 +9,7 @@ import { MemberCluster } from "../harness/member-cluster";
 import { MINIO, S3_CREDENTIALS, startObjectStorage } from "../harness/object-storage";
 import { forgetPeakMemory, peakMemoryMib } from "../harness/process-memory";
 import { processTree } from "../harness/process-tree";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 import { threadUsage, usedSince } from "../harness/thread-usage";
 import { BenchAgent, targetAt, worstRpoSeconds } from "./backup-agent";
 import { BucketProxy } from "./bucket-proxy";
@@ -186,7 +186,7 @@ async function main(): Promise<void> {
   if (limitMib !== undefined && !(limitMib >= 1)) throw new TypeError("--memory needs a number from 1 on");
   Object.assign(process.env, S3_CREDENTIALS);
   await using stack = new AsyncDisposableStack();
-  const folder = stack.use(await temporaryFolder("continuous-bench"));
+  const directory = stack.use(await temporaryDirectory("continuous-bench"));
   const minio = stack.use(await startObjectStorage(MINIO));
   const proxy = stack.use(await BucketProxy.start(minio.endpoint));
   const members = stack.use(
@@ -204,7 +204,7 @@ async function main(): Promise<void> {
     new BenchAgent({
       dataDir: members.planOf("m1").dataDir,
       endpoint: proxy.url,
-      folder: folder.path,
+      directory: directory.path,
       ...(limitMib !== undefined && { limitMib, verifySchedule: "@every 1s" }),
     }),
   );

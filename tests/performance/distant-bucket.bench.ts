@@ -6,7 +6,7 @@ import { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
 import { MINIO, S3_CREDENTIALS, startObjectStorage } from "../harness/object-storage";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 import { BenchAgent, worstRpoSeconds } from "./backup-agent";
 import { BucketProxy, countByMethod, type BucketRequest } from "./bucket-proxy";
 import { textTable } from "./text-table";
@@ -32,7 +32,7 @@ async function main(): Promise<void> {
   if (!(delayMs >= 0 && seconds >= 1)) throw new TypeError("--delay and --seconds need numbers");
   Object.assign(process.env, S3_CREDENTIALS);
   await using stack = new AsyncDisposableStack();
-  const folder = stack.use(await temporaryFolder("distant-bench"));
+  const directory = stack.use(await temporaryDirectory("distant-bench"));
   const minio = stack.use(await startObjectStorage(MINIO));
   const proxy = stack.use(await BucketProxy.start(minio.endpoint, delayMs));
   const members = stack.use(await MemberCluster.plan({ members: 1 }));
@@ -42,7 +42,7 @@ async function main(): Promise<void> {
   const client = stack.adopt(new EtcdClient({ address }), (one) => one.close());
   const load = new WriteLoad({ prefix: "probe/", writers: 1, pace: "calm" }, client);
   stack.defer(() => load.stop());
-  const agent = stack.use(new BenchAgent({ dataDir, endpoint: proxy.url, folder: folder.path }));
+  const agent = stack.use(new BenchAgent({ dataDir, endpoint: proxy.url, directory: directory.path }));
   agent.start();
   await eventually("the full backup", PATIENT, () => agent.logged(/"backed up"/).length > 0);
 

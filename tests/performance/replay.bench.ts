@@ -7,7 +7,7 @@ import { openState } from "@quorate/restore";
 import { run } from "../harness/child-process";
 import { MINIO, S3_CREDENTIALS, startObjectStorage } from "../harness/object-storage";
 import { nodeExecutable, serviceMain } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 import { targetAt } from "./backup-agent";
 import { BucketProxy } from "./bucket-proxy";
 import { DayOfPieces } from "./day-of-segments";
@@ -47,12 +47,12 @@ async function main(): Promise<void> {
   });
   Object.assign(process.env, S3_CREDENTIALS);
   await using stack = new AsyncDisposableStack();
-  const folder = stack.use(await temporaryFolder("replay-bench"));
+  const directory = stack.use(await temporaryDirectory("replay-bench"));
   const minio = stack.use(await startObjectStorage(MINIO));
   const proxy = stack.use(await BucketProxy.start(minio.endpoint, Number(values.delay)));
   const chain: Manifest[] = [];
   {
-    await using state = await openState(join(folder.path, "source"));
+    await using state = await openState(join(directory.path, "source"));
     await using bucket = await openBlobStore(targetAt(minio.endpoint));
     const keys = Math.ceil((megabytes * 1e6) / valueBytes);
     const day = new DayOfPieces({ keys, valueBytes, putsOfPiece }, state.store, bucket);
@@ -62,7 +62,7 @@ async function main(): Promise<void> {
   }
 
   const restore = async (build: string | undefined, { id }: Manifest): Promise<number> => {
-    const dataDir = join(folder.path, "restored");
+    const dataDir = join(directory.path, "restored");
     const begunAt = performance.now();
     const flags = ["--from", targetAt(proxy.url), "--backup", id, "--data-dir", dataDir];
     const words = ["--max-semi-space-size=8", serviceMain("quorate", build), "restore", ...flags];

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { listApplications, writeNewCredentials } from "@quorate/broker";
 
 import { MemberCluster, type MemberClusterOptions } from "../harness/member-cluster";
-import { certificatesFolder } from "../harness/operator";
+import { certificatesDirectory } from "../harness/operator";
 import { processTree } from "../harness/process-tree";
 import { serviceMain } from "../harness/repository";
 
@@ -39,7 +39,7 @@ export async function startSecuredMembers(
   cleanUp: AsyncDisposableStack,
   options: Parameters<typeof startStackedMembers>[1],
 ): Promise<StackedMembers & { readonly secrets: Secrets }> {
-  const certificates = cleanUp.use(await certificatesFolder()).path;
+  const certificates = cleanUp.use(await certificatesDirectory()).path;
   const credentialsFile = join(certificates, "client-bench.nkey");
   writeNewCredentials(credentialsFile);
   listApplications(certificates, ["client-bench"], []);

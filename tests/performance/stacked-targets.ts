@@ -1,6 +1,6 @@
 import { basename, resolve } from "node:path";
 
-import { certificatesFolder } from "../harness/operator";
+import { certificatesDirectory } from "../harness/operator";
 import { EtcdServer } from "../harness/etcd-server";
 import { DelayedHost } from "./delayed-host";
 import { generateLoad } from "./generate-load";
@@ -44,7 +44,7 @@ export async function startStackedTargets(
   cleanUp: AsyncDisposableStack,
   { members: count = MEMBERS, roundTripMs = 0, isPlain, witness, builds, omitsEtcd }: StackedTargetOptions,
 ): Promise<readonly StackedTarget[]> {
-  const certificates = isPlain ? undefined : cleanUp.use(await certificatesFolder()).path;
+  const certificates = isPlain ? undefined : cleanUp.use(await certificatesDirectory()).path;
   const network = {
     certificates,
     ...(roundTripMs > 0 && { advertised: cleanUp.use(new DelayedHost(roundTripMs)) }),
@@ -60,13 +60,13 @@ export async function startStackedTargets(
       ? { members: count, flags: QUOTA_FLAGS }
       : { members: count - 1, flags: [...QUOTA_FLAGS, "--witness", witness] };
   const cluster = { ...voters, environment: WITHOUT_BALLAST, ...network };
-  for (const folder of [undefined, ...builds.map((build) => resolve(build))]) {
-    const options = { ...cluster, build: folder };
+  for (const directory of [undefined, ...builds.map((build) => resolve(build))]) {
+    const options = { ...cluster, build: directory };
     const { cluster: members, pids } = await startStackedMembers(cleanUp, options);
     const leader = async (): Promise<string> => members.planOf(await members.leader()).address;
     const all = members.founders.map((name) => members.planOf(name).address);
     targets.push(
-      targetOf(folder === undefined ? "quorate" : `quorate (${basename(folder)})`, all, leader, pids),
+      targetOf(directory === undefined ? "quorate" : `quorate (${basename(directory)})`, all, leader, pids),
     );
   }
   return targets.map((target) => ({ ...target, certificates }));

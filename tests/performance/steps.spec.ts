@@ -9,9 +9,9 @@ import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";
 import { HttpCaller } from "../harness/http-caller";
 import { MemberCluster } from "../harness/member-cluster";
-import { certificatesFolder } from "../harness/operator";
+import { certificatesDirectory } from "../harness/operator";
 import { repositoryRoot } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 import { threadUsage } from "../harness/thread-usage";
 import { ClusterTraffic } from "./cluster-traffic";
 
@@ -33,14 +33,14 @@ describe("the steps in all threads of three members", () => {
   const cleanUp = new AsyncDisposableStack();
   let client: EtcdClient;
   let cluster: MemberCluster;
-  let folder: string;
+  let directory: string;
   let leader: string;
 
   beforeAll(async () => {
-    folder = cleanUp.use(await temporaryFolder("steps")).path;
+    directory = cleanUp.use(await temporaryDirectory("steps")).path;
     const environment = {
       NODE_OPTIONS: `${process.env["NODE_OPTIONS"] ?? ""} --require ${JSON.stringify(COUNT_STEPS)}`,
-      STEPS_FOLDER: folder,
+      STEPS_FOLDER: directory,
       STEPS_VALUE_BYTES: `${VALUE.length}`,
     };
     // A long election timeout keeps the leader on a busy machine, and makes heartbeats rare.
@@ -65,7 +65,7 @@ describe("the steps in all threads of three members", () => {
     limits: Steps,
     call: () => Promise<unknown>,
   ): Promise<void> {
-    const read = () => members.map((name) => readFileSync(join(folder, `${cluster.pidOf(name)}`), "latin1"));
+    const read = () => members.map((name) => readFileSync(join(directory, `${cluster.pidOf(name)}`), "latin1"));
     const calls: string[][] = [];
     for (let before = read(); calls.length < CALLS;) {
       await call();
@@ -138,7 +138,7 @@ describe("the steps in all threads of three members", () => {
 
 describe("three idle members with TLS, and with the watches of Kubernetes", () => {
   it("wake their main threads less than 60 times a second", async () => {
-    await using certificates = await certificatesFolder();
+    await using certificates = await certificatesDirectory();
     await using cluster = await MemberCluster.plan({ members: 3, certificates: certificates.path });
     cluster.startFounders();
     await cluster.leader();

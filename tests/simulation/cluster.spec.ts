@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { run, succeed } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 import { runSeed } from "./run-seed";
 import type { Schedule } from "./schedule";
 import { LAST_SEED_WITHOUT_WITNESS } from "./seed-options";
@@ -17,12 +17,12 @@ describe("a simulated cluster", () => {
     `keeps all guarantees with the first ${SEEDS} seeds`,
     async () => {
       // Runs a bundle in its own process, because jest's module loader makes it take about twice the time.
-      await using folder = await temporaryFolder("simulation");
+      await using directory = await temporaryDirectory("simulation");
       await succeed(nodeExecutable, [
         join(repositoryRoot, "infra/scripts/bundle-simulation.mjs"),
-        folder.path,
+        directory.path,
       ]);
-      const program = ["--max-semi-space-size=64", join(folder.path, "simulate.bundle.js")];
+      const program = ["--max-semi-space-size=64", join(directory.path, "simulate.bundle.js")];
       const seeds = ["--first", "1", "--seeds", `${SEEDS}`, "--jobs", "1"];
       const { exitCode, signal, stdout, stderr } = await run(nodeExecutable, [...program, ...seeds], {
         timeoutMs: SEEDS_MS_MAX,

@@ -14,23 +14,23 @@ export interface Regression {
 }
 
 /** The directory in `tests/simulation`, also when the compiled code in `dist` runs. */
-const FOLDER = join(__dirname.replace(/([\\/]tests)[\\/]dist([\\/])/, "$1$2"), "regressions");
+const DIRECTORY = join(__dirname.replace(/([\\/]tests)[\\/]dist([\\/])/, "$1$2"), "regressions");
 
 export function regressionNames(): string[] {
-  return readdirSync(FOLDER).flatMap((file) =>
+  return readdirSync(DIRECTORY).flatMap((file) =>
     file.endsWith(".json") ? [file.slice(0, -".json".length)] : [],
   );
 }
 
 export function readRegression(name: string): Regression {
-  return JSON.parse(readFileSync(join(FOLDER, `${name}.json`), "utf8")) as Regression;
+  return JSON.parse(readFileSync(join(DIRECTORY, `${name}.json`), "utf8")) as Regression;
 }
 
 /** Writes one schedule item per line, so that items can be removed by hand. @returns The path of the file. */
 export function writeRegression(name: string, { seed, why, schedule, direct = "off" }: Regression): string {
-  mkdirSync(FOLDER, { recursive: true });
+  mkdirSync(DIRECTORY, { recursive: true });
   const items = schedule.map((item) => `    ${JSON.stringify(item)}`).join(",\n");
-  const file = join(FOLDER, `${name}.json`);
+  const file = join(DIRECTORY, `${name}.json`);
   const head = `  "seed": ${seed},\n  "why": ${JSON.stringify(why)},\n  "direct": "${direct}",`;
   writeFileSync(file, `{\n${head}\n  "schedule": [\n${items}\n  ]\n}\n`);
   return file;

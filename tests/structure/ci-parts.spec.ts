@@ -4,7 +4,7 @@ import { dirname, join, relative } from "node:path";
 import { TOPOLOGIES } from "../drill/table";
 import { run, succeed } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../harness/temporary-directory";
 import { MUTANTS } from "../mutants/all-mutants";
 
 const STUBBED = [
@@ -34,11 +34,11 @@ const PREPARATION = ["install", "npm"];
 
 // Goal: the stages of `.ci/run` leave nothing out. Method: the real script, in a repository whose programs only note their calls.
 (process.platform === "linux" ? describe : describe.skip)("the stages of CI", () => {
-  let folder: TemporaryFolder;
-  const path = (name: string): string => join(folder.path, name);
+  let directory: TemporaryDirectory;
+  const path = (name: string): string => join(directory.path, name);
 
   beforeEach(async () => {
-    folder = await temporaryFolder("ci");
+    directory = await temporaryDirectory("ci");
     cpSync(join(repositoryRoot, ".ci"), path(".ci"), { recursive: true });
     for (const program of [...STUBBED, ...ENTRIES]) {
       mkdirSync(dirname(path(program)), { recursive: true });
@@ -50,7 +50,7 @@ const PREPARATION = ["install", "npm"];
     for (const words of ["init", "commit --allow-empty --no-gpg-sign -m first"])
       await succeed("git", [
         "-C",
-        folder.path,
+        directory.path,
         "-c",
         "user.name=test",
         "-c",
@@ -59,7 +59,7 @@ const PREPARATION = ["install", "npm"];
       ]);
   });
 
-  afterEach(() => folder[Symbol.asyncDispose]());
+  afterEach(() => directory[Symbol.asyncDispose]());
 
   /** Each of the `calls` has the program, its tier, and its arguments. */
   async function call(...flags: string[]) {

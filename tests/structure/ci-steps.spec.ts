@@ -6,30 +6,30 @@ import { dirname, join } from "node:path";
 import { run, succeed } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../harness/temporary-directory";
 
 const WAIT = { withinMs: 30_000 };
 
 // Goal: the steps of `.ci/run` never leave out a check that has not passed on these files. Method: a small repository with its own steps.
 (process.platform === "linux" ? describe : describe.skip)("the steps of CI", () => {
-  let folder: TemporaryFolder;
-  const path = (name: string) => join(folder.path, name);
+  let directory: TemporaryDirectory;
+  const path = (name: string) => join(directory.path, name);
 
   beforeEach(async () => {
-    folder = await temporaryFolder("ci");
+    directory = await temporaryDirectory("ci");
     mkdirSync(path(".ci"));
     writeFileSync(path(".gitignore"), "*.log\n");
-    const git = ["-C", folder.path, "-c", "user.name=test", "-c", "user.email=test@example.com"];
+    const git = ["-C", directory.path, "-c", "user.name=test", "-c", "user.email=test@example.com"];
     await succeed("git", [...git, "init", "--quiet"]);
     await succeed("git", [...git, "commit", "--quiet", "--allow-empty", "--no-gpg-sign", "-m", "first"]);
   });
 
-  afterEach(() => folder[Symbol.asyncDispose]());
+  afterEach(() => directory[Symbol.asyncDispose]());
 
   /** The command `work NAME` notes that it ran, and fails if the file `NAME.log` exists. `hang` leaves a detached process. */
   function declareSteps(...steps: string[]) {
     const lines = [
-      `set -euo pipefail; cd '${folder.path}'; source '${repositoryRoot}/.ci/steps.sh'; PARTS=(gate); read_arguments "$@"; begin_run`,
+      `set -euo pipefail; cd '${directory.path}'; source '${repositoryRoot}/.ci/steps.sh'; PARTS=(gate); read_arguments "$@"; begin_run`,
       'work() { echo "$1" >>ran.log; [[ ! -e $1.log ]]; }',
       "hang() { setsid -f bash -c 'echo $$ >pid.log; exec sleep 600' &>/dev/null; sleep 600; }",
     ];

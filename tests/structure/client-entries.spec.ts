@@ -6,7 +6,7 @@ import ts from "typescript";
 
 import { run, succeed } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../harness/temporary-directory";
 
 const PAGES = [
   "docs/tasks/clients/client-library.md",
@@ -33,13 +33,13 @@ describe.each([
   ["@quorate/client", "libs/client/package.json", "dist/package"],
   ["quorate", "package.json", BUILT],
 ])("the entry point of the package %s", (name, manifest, built) => {
-  let folder: TemporaryFolder;
-  const inProject = (...path: string[]): string => join(folder.path, ...path);
+  let directory: TemporaryDirectory;
+  const inProject = (...path: string[]): string => join(directory.path, ...path);
 
   const TYPED = ["main.mts", "main.cts"];
 
   beforeAll(async () => {
-    folder = await temporaryFolder("entries");
+    directory = await temporaryDirectory("entries");
     mkdirSync(inProject("node_modules", name), { recursive: true });
     cpSync(join(repositoryRoot, manifest), inProject("node_modules", name, "package.json"));
     cpSync(join(repositoryRoot, BUILT), inProject("node_modules", name, built), { recursive: true });
@@ -53,7 +53,7 @@ describe.each([
     for (const [file, text] of Object.entries(files)) writeFileSync(inProject(file), text);
   });
 
-  afterAll(() => folder[Symbol.asyncDispose]());
+  afterAll(() => directory[Symbol.asyncDispose]());
 
   it.each([undefined, "esm", "cjs"] as const)(
     "gives the same objects to `import` and `require`, with the bundle format %s",

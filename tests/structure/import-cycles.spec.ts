@@ -1,5 +1,5 @@
 import { repositoryRoot } from "../harness/repository";
-import { folderGraph, importCycles, importGraph, type ImportGraph } from "./import-graph";
+import { directoryGraph, importCycles, importGraph, type ImportGraph } from "./import-graph";
 
 const cyclesIn = (graph: ImportGraph) =>
   importCycles(graph).map((cycle) => [...cycle, cycle[0]].join(" -> "));
@@ -13,7 +13,7 @@ describe("imports", () => {
   });
 
   it("have no cycles between the directories of a project", () => {
-    expect(cyclesIn(folderGraph(graph))).toEqual([]);
+    expect(cyclesIn(directoryGraph(graph))).toEqual([]);
   });
 });
 
@@ -26,7 +26,7 @@ describe("folderGraph", () => {
       ["p/src/d.ts", ["p/src/c/x.ts"]],
     ]);
     expect(cyclesIn(files)).toEqual([]);
-    expect(cyclesIn(folderGraph(files))).toEqual(["p/src/a -> p/src/b -> p/src/a"]);
+    expect(cyclesIn(directoryGraph(files))).toEqual(["p/src/a -> p/src/b -> p/src/a"]);
   });
 });
 

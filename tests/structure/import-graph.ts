@@ -9,16 +9,16 @@ export type ImportGraph = ReadonlyMap<string, readonly string[]>;
  * Reads the relative imports of all TypeScript files in some directories, including `import type`. Imports of packages are
  * left out, because the linter already keeps them in layers.
  *
- * @param folders Relative to `root`, as are the paths in the result.
+ * @param directories Relative to `root`, as are the paths in the result.
  */
-export function importGraph(root: string, folders: readonly string[]): ImportGraph {
-  const files = new Set(folders.flatMap((folder) => sourcesIn(root, folder)));
+export function importGraph(root: string, directories: readonly string[]): ImportGraph {
+  const files = new Set(directories.flatMap((directory) => sourcesIn(root, directory)));
   return new Map([...files].map((file) => [file, importsOf(root, file).filter((other) => files.has(other))]));
 }
 
-function sourcesIn(root: string, folder: string): string[] {
-  return readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
-    const path = join(folder, entry.name);
+function sourcesIn(root: string, directory: string): string[] {
+  return readdirSync(join(root, directory), { withFileTypes: true }).flatMap((entry) => {
+    const path = join(directory, entry.name);
     if (entry.isDirectory())
       return ["node_modules", "dist", "gen"].includes(entry.name) ? [] : sourcesIn(root, path);
     return /\.tsx?$/.test(path) && !path.endsWith(".d.ts") ? [path] : [];
@@ -39,7 +39,7 @@ function importsOf(root: string, file: string): string[] {
  * Returns the imports between the directories and files that lie side by side in a project's `src`, at every depth. A directory imports what any
  * file in it imports. Specs are left out.
  */
-export function folderGraph(files: ImportGraph): ImportGraph {
+export function directoryGraph(files: ImportGraph): ImportGraph {
   const graph = new Map<string, string[]>();
   for (const [file, imported] of files) {
     if (!file.includes("/src/") || /\.spec\.tsx?$/.test(file)) continue;

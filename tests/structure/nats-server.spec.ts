@@ -6,7 +6,7 @@ import { join } from "node:path";
 
 import { succeed } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 
 const script = (body: string, environment = {}) =>
   succeed(
@@ -27,15 +27,15 @@ describe("a download of nats-server", () => {
     ["goes through the proxy of npm", { proxy: "npm_config_proxy" }, "undefined"],
     ["is refused if it doesn't run", { program: "exit 126" }, "doesn't run here"],
   ])("%s", async (_, { sum, program, proxy }: { sum?: string; program?: string; proxy?: string }, said) => {
-    await using folder = await temporaryFolder("download");
+    await using directory = await temporaryDirectory("download");
     const version = (await script("console.log(nats.NATS_SERVER_VERSION)")).trim();
     const name = `nats-server-v${version}-${process.platform}-${process.arch.replace("x64", "amd64")}`;
-    mkdirSync(join(folder.path, name));
-    writeFileSync(join(folder.path, name, "nats-server"), `#!/bin/sh\n${program ?? `echo v${version}`}\n`, {
+    mkdirSync(join(directory.path, name));
+    writeFileSync(join(directory.path, name, "nats-server"), `#!/bin/sh\n${program ?? `echo v${version}`}\n`, {
       mode: 0o755,
     });
-    await succeed("tar", ["-czf", join(folder.path, "archive"), "-C", folder.path, name]);
-    const archive = readFileSync(join(folder.path, "archive"));
+    await succeed("tar", ["-czf", join(directory.path, "archive"), "-C", directory.path, name]);
+    const archive = readFileSync(join(directory.path, "archive"));
     const pinned = sum ?? createHash("sha256").update(archive).digest("hex");
     await using server = createServer((_request, response) => response.end(archive));
     // As a proxy, it leads every tunnel to itself.
@@ -45,7 +45,7 @@ describe("a download of nats-server", () => {
     });
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
 
-    const target = join(folder.path, "bin/nats-server");
+    const target = join(directory.path, "bin/nats-server");
     const served = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     // Nothing listens at port 2.
     const source = `(folder) => nats.fromRelease(folder, "${proxy ? "http://127.0.0.1:2" : served}", "${pinned}")`;

@@ -5,16 +5,16 @@ import { loadSync } from "@grpc/proto-loader";
 
 import { succeed } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-directory";
+import { temporaryDirectory } from "../harness/temporary-directory";
 
 describe("the directory proto", () => {
-  const folder = join(repositoryRoot, "proto");
-  const files = readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) =>
+  const directory = join(repositoryRoot, "proto");
+  const files = readdirSync(directory, { recursive: true, encoding: "utf8" }).filter((name) =>
     name.endsWith(".proto"),
   );
 
   it("loads without any other files", () => {
-    expect(loadSync(files, { includeDirs: [folder] })["etcdserverpb.KV"]).toHaveProperty(
+    expect(loadSync(files, { includeDirs: [directory] })["etcdserverpb.KV"]).toHaveProperty(
       "Range.path",
       "/etcdserverpb.KV/Range",
     );
@@ -50,20 +50,20 @@ describe("the check of the installed packages", () => {
     ["keeps the tools when a package is out of date", { ...all, nats: "1" }, false, "ci --include=dev"],
     ["replaces an old Node", { ...runtime, "node-linux": "22" }, false, "ci --omit=dev"],
   ])("%s", async (_, versions, tools, expected) => {
-    await using folder = await temporaryFolder("packages");
+    await using directory = await temporaryDirectory("packages");
     const installed = Object.entries(versions).map(
       ([name, version]) => [`node_modules/${name}`, { version, dev: name === "jest" }] as const,
     );
     for (const path of ["node_modules", ...installed.map(([path]) => path)])
-      mkdirSync(join(folder.path, path));
-    writeFileSync(join(folder.path, "package-lock.json"), JSON.stringify({ packages: wanted }));
+      mkdirSync(join(directory.path, path));
+    writeFileSync(join(directory.path, "package-lock.json"), JSON.stringify({ packages: wanted }));
     writeFileSync(
-      join(folder.path, "node_modules/.package-lock.json"),
+      join(directory.path, "node_modules/.package-lock.json"),
       JSON.stringify({ packages: Object.fromEntries(installed) }),
     );
 
     const script = `import { npmArguments } from ${JSON.stringify(join(repositoryRoot, "infra/scripts/ensure-deps.mjs"))};
-      console.log(npmArguments(${JSON.stringify(folder.path)}, { tools: ${tools} })?.join(" ") ?? "nothing");`;
+      console.log(npmArguments(${JSON.stringify(directory.path)}, { tools: ${tools} })?.join(" ") ?? "nothing");`;
     expect((await succeed(nodeExecutable, ["--input-type=module", "-e", script])).trim()).toBe(expected);
   });
 });

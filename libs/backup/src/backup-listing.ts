@@ -1,7 +1,7 @@
 /** What listings of the store tell about each backup, without reading it. */
 import {
   FLOOR,
-  folderPath,
+  segmentDirectoryPath,
   ID_PREFIXES,
   numberText,
   OPEN,
@@ -27,7 +27,7 @@ export interface ListedBackup
 }
 
 /** A directory of segments, as a listing shows it. See `segment-directories.ts`. */
-export interface ListedFolder {
+export interface ListedDirectory {
   readonly name: string;
   /** Its marker blobs: first those that mark it as open, then its floor markers. */
   readonly notes: readonly BlobInfo[];
@@ -39,7 +39,7 @@ export interface ListedFolder {
 export interface ClusterListing {
   /** All backups and unfinished data, by id. */
   readonly backups: Map<string, ListedBackup>;
-  readonly folders: readonly ListedFolder[];
+  readonly directories: readonly ListedDirectory[];
 }
 
 /**
@@ -56,18 +56,18 @@ export async function listCluster(store: BlobStore, cluster: string): Promise<Cl
   if (store.hasNoMarkers === true)
     for await (const { name } of store.list(`${cluster}/${PIECES}/`, (refusal) => markersOf(refusal.blob)))
       if (partsOfName(name) !== undefined) markersOf(name);
-  const listAll = (isMerged: boolean): Promise<ListedFolder[]> =>
+  const listAll = (isMerged: boolean): Promise<ListedDirectory[]> =>
     inParallel(
       [...markersByDirectory].filter(([name]) => name.includes("-merged-") === isMerged),
-      ([name, markers]) => listFolder(store, cluster, name, markers),
+      ([name, markers]) => listSegmentDirectory(store, cluster, name, markers),
     );
-  const folders = [...(await listAll(false)), ...(await listAll(true))];
+  const directories = [...(await listAll(false)), ...(await listAll(true))];
   const permanent = await inParallel(ID_PREFIXES, (prefix) => listBackups(store, `${cluster}/${prefix}`));
   const backups = new Map<string, ListedBackup>();
   // An operator may have copied a segment out of its directory.
-  for (const backup of [...permanent.flat(), ...folders.flatMap((folder) => folder.backups)])
+  for (const backup of [...permanent.flat(), ...directories.flatMap((directory) => directory.backups)])
     if (backups.get(backup.id)?.manifest === undefined) backups.set(backup.id, backup);
-  return { backups, folders };
+  return { backups, directories };
 }
 
 /**
@@ -75,13 +75,13 @@ export async function listCluster(store: BlobStore, cluster: string): Promise<Cl
  *
  * @throws {BlobStoreError}
  */
-export async function listFolder(
+export async function listSegmentDirectory(
   store: BlobStore,
   cluster: string,
   name: string,
   openMarkers: readonly BlobInfo[] = [],
-): Promise<ListedFolder> {
-  const prefix = `${cluster}/${folderPath(name)}`;
+): Promise<ListedDirectory> {
+  const prefix = `${cluster}/${segmentDirectoryPath(name)}`;
   const floors: BlobInfo[] = [];
   for await (const blob of store.list(`${prefix}${FLOOR}`, () => undefined)) floors.push(blob);
   const floor = Number(floors.at(-1)?.name.slice(prefix.length + FLOOR.length)) || 0;
@@ -140,15 +140,15 @@ export async function clustersIn(
     if (cluster !== undefined) clusters.add(cluster);
     else if (!blob.includes("/")) unreadable.push(error);
   };
-  for await (const { name } of store.list("", onUnreadable, { foundFolder: (folder) => unlistedDirectories.add(folder) })) {
+  for await (const { name } of store.list("", onUnreadable, { onDirectory: (directory) => unlistedDirectories.add(directory) })) {
     const parts = partsOfName(name);
     if (parts?.part === "manifest") clusters.add(parts.cluster);
   }
   await inParallel(
-    [...unlistedDirectories].filter((folder) => CLUSTER_NAME.test(folder)),
-    async (folder) => {
-      const { backups } = await listCluster(store, folder);
-      if (backups.values().some(({ manifest }) => manifest !== undefined)) clusters.add(folder);
+    [...unlistedDirectories].filter((directory) => CLUSTER_NAME.test(directory)),
+    async (directory) => {
+      const { backups } = await listCluster(store, directory);
+      if (backups.values().some(({ manifest }) => manifest !== undefined)) clusters.add(directory);
     },
   );
   if (clusters.size === 0 && unreadable.length > 0) throw unreadable[0]!;

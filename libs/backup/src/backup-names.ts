@@ -41,8 +41,8 @@ export function partsOfName(name: string): BackupName | undefined {
 }
 
 /** Returns the path of a directory of segments, with a trailing slash. */
-export function folderPath(folder: string): string {
-  return `${PIECES}/${folder}/`;
+export function segmentDirectoryPath(directory: string): string {
+  return `${PIECES}/${directory}/`;
 }
 
 /** Pads a sequence number with zeros, so that names sort in numeric order. */

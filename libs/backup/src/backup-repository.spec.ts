@@ -175,7 +175,7 @@ describe.each([
       problems: [],
       histories: [],
       covered: [],
-      emptyFolders: [],
+      emptyDirectories: [],
       unfinished: [],
     });
     const names: string[] = [];
@@ -188,14 +188,14 @@ describe("BackupRepository in a store that others use, too", () => {
   it("sweeps only names that it makes itself", async () => {
     const { store, repository, manifest } = await build();
     let isOwn: (name: string) => boolean = () => true;
-    store.sweep = async (_ageMs?: number, _folder?: string, own = isOwn) => {
+    store.sweep = async (_ageMs?: number, _directory?: string, own = isOwn) => {
       isOwn = own;
       return 0;
     };
     await repository.sweep(NOON);
-    const folder = `north/${manifest.id}`;
-    for (const own of [folder, `${folder}/data`, `${folder}/manifest`]) expect(isOwn(own)).toBe(true);
-    const others = ["north", "north/video", `south/${manifest.id}`, `${folder}/copy`, `${folder}/data/copy`];
+    const directory = `north/${manifest.id}`;
+    for (const own of [directory, `${directory}/data`, `${directory}/manifest`]) expect(isOwn(own)).toBe(true);
+    const others = ["north", "north/video", `south/${manifest.id}`, `${directory}/copy`, `${directory}/data/copy`];
     for (const other of others) expect(isOwn(other)).toBe(false);
   });
 });
@@ -265,7 +265,7 @@ describe("BackupRepository", () => {
       problems: [],
       histories: [],
       covered: [],
-      emptyFolders: [],
+      emptyDirectories: [],
       unfinished: [manifest.id],
     });
     await expect(repository.find(manifest.id)).rejects.toThrow(NoSuchBackupError);
@@ -293,7 +293,7 @@ describe("BackupRepository", () => {
       problems: [],
       histories: [],
       covered: [],
-      emptyFolders: [],
+      emptyDirectories: [],
       unfinished: [],
     });
     await expect(other.find(manifest.id)).rejects.toThrow(NoSuchBackupError);

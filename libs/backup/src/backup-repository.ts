@@ -32,7 +32,7 @@ import {
   type WantsMarks,
 } from "./manifest";
 import { decodeLineageBlob } from "./migrations/lineage-blob";
-import { PieceFolders } from "./piece-folders";
+import { SegmentDirectories } from "./piece-folders";
 import { spoiledIn } from "./removal-plan";
 import { coveredIn } from "./stream";
 
@@ -69,7 +69,7 @@ export interface RepositoryContents {
   /** The ids of data without a manifest: of a backup that is being written or removed, has failed, or has lost its manifest. */
   readonly unfinished: readonly string[];
   /** The directories that are marked as open for segments, but show no trace of any segment. */
-  readonly emptyFolders?: readonly string[] | undefined;
+  readonly emptyDirectories?: readonly string[] | undefined;
 }
 
 /** Options for storing a backup. */
@@ -105,7 +105,7 @@ const ORPHAN_MS = 24 * 60 * 60 * 1000;
 export class BackupRepository {
   /** May be replaced while no call is running. */
   key: BackupKey | undefined;
-  readonly #segmentDirectories: PieceFolders;
+  readonly #segmentDirectories: SegmentDirectories;
   /** The last backup whose write into a directory of segments failed. It is kept because the caller doesn't know the path that `remove` needs. */
   #lastFailedWrite: BackupRef | undefined;
 
@@ -114,7 +114,7 @@ export class BackupRepository {
     private readonly dependencies: { readonly store: BlobStore },
   ) {
     this.key = options.key;
-    this.#segmentDirectories = new PieceFolders(options.cluster, dependencies.store);
+    this.#segmentDirectories = new SegmentDirectories(options.cluster, dependencies.store);
   }
 
   /** The name of the cluster whose backups these are. */
@@ -209,7 +209,7 @@ export class BackupRepository {
       histories,
       covered: [...covered],
       unfinished: contents.unfinished,
-      emptyFolders: contents.emptyFolders,
+      emptyDirectories: contents.emptyDirectories,
     };
   }
 
@@ -227,8 +227,8 @@ export class BackupRepository {
     const loaded = new Array<LoadResult>();
     const tried = new Set<string>();
     for (;;) {
-      const { backups: listing, folders } = await this.#segmentDirectories.list();
-      const emptyFolders = folders.flatMap(({ name, floor, backups }) =>
+      const { backups: listing, directories } = await this.#segmentDirectories.list();
+      const emptyDirectories = directories.flatMap(({ name, floor, backups }) =>
         floor + backups.length === 0 ? name : [],
       );
       const unfinished = [...listing].flatMap(([id, { manifest, refusal }]) =>
@@ -249,7 +249,7 @@ export class BackupRepository {
       if (failures > 0 || results.some(({ manifest, problem }) => !manifest && !problem)) continue;
       const manifests = loaded.flatMap(({ manifest }) => manifest ?? []).filter(({ id }) => listing.has(id));
       const problems = loaded.flatMap(({ problem }) => problem ?? []).filter(({ id }) => listing.has(id));
-      return { listing, manifests, problems, unfinished, emptyFolders };
+      return { listing, manifests, problems, unfinished, emptyDirectories };
     }
   }
 

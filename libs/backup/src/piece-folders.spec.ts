@@ -82,11 +82,11 @@ describe("the directories of pieces", () => {
     await scene.write(60);
     for (let round = 0; round < 3; round += 1) await scene.round();
     const [emptied] = await scene.names("open/").then((all) => all.filter((name) => name.includes("single")));
-    const folder = emptied!.split("/")[2]!;
+    const directory = emptied!.split("/")[2]!;
     scene.stream.advance(0, HOUR_MS);
     await scene.stream.write(undefined);
     for (let round = 0; round < 4; round += 1) await scene.reader.sweep(scene.stream.state.time);
-    expect((await scene.names("")).filter((name) => name.includes(folder))).toEqual([]);
+    expect((await scene.names("")).filter((name) => name.includes(directory))).toEqual([]);
     await scene.write(1);
     expect(await scene.newest()).toBe(scene.stream.state.index);
   });
@@ -147,13 +147,13 @@ describe("the directories of pieces", () => {
   });
 
   it("need no notes in a directory, and leave no empty directories", async () => {
-    await using folder = await mkdtempDisposable(join(tmpdir(), "pieces-"));
-    const stream = new SampleStream(await DirectoryBlobStore.open(folder.path));
+    await using directory = await mkdtempDisposable(join(tmpdir(), "pieces-"));
+    const stream = new SampleStream(await DirectoryBlobStore.open(directory.path));
     const piece = await stream.piece();
-    await rm(join(folder.path, "north/open"), { recursive: true });
+    await rm(join(directory.path, "north/open"), { recursive: true });
     expect((await stream.repository.list()).manifests).toEqual([piece]);
     await stream.repository.remove(piece);
-    expect(await readdir(join(folder.path, "north"))).toEqual([]);
+    expect(await readdir(join(directory.path, "north"))).toEqual([]);
   });
 
   it("keep a slow write visible while later pieces are merged and removed", async () => {

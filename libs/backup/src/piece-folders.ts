@@ -6,8 +6,8 @@
  * Listings could also start after the last merged backup, without any marker blobs. But they would miss what lies before it: segments that wait for their removal, corrupt ones, and those of other streams. Here a segment that can't be merged only holds back the floor of its own directory.
  */
 import { EMPTY_BYTES, maxOf } from "@quorate/base";
-import { listCluster, listFolder, type ClusterListing, type ListedFolder } from "./backup-listing";
-import { FLOOR, folderPath, numberText, OPEN } from "./backup-names";
+import { listCluster, listSegmentDirectory, type ClusterListing, type ListedDirectory } from "./backup-listing";
+import { FLOOR, segmentDirectoryPath, numberText, OPEN } from "./backup-names";
 import type { BlobStore } from "./blobs/blob-store";
 import { BlobExistsError } from "./blobs/errors";
 import { inParallel } from "./in-parallel";
@@ -17,7 +17,7 @@ import type { BackupHead } from "./manifest";
 type DirectoryKind = "single" | "merged";
 
 /** A directory into which this process writes. */
-interface OwnFolder {
+interface OwnDirectory {
   readonly name: string;
   isOpen: boolean;
   /** The number of its next backup. */
@@ -34,12 +34,12 @@ const OPEN_MARKERS = ["1", "2"];
 /** An empty directory is closed after `ms` without a change, and only when `rounds` calls of `updateMarkers` have found it so. Agents call that at most once a minute, so by then its writer has seen it empty and abandoned it. Time alone is not enough, because clocks jump. */
 const CLOSE_AFTER = { ms: 60 * 60 * 1000, rounds: 4 };
 
-export class PieceFolders {
-  readonly #writeDirectories = new Map<DirectoryKind, OwnFolder>();
+export class SegmentDirectories {
+  readonly #writeDirectories = new Map<DirectoryKind, OwnDirectory>();
   /** The directories in which a backup is being written. */
   readonly #busy = new Set<string>();
   /** The directories of the last listing. `remaining` has the paths of their backups that this process hasn't removed since. */
-  #listed = new Map<string, { readonly folder: ListedFolder; readonly left: Set<string>; floor: number }>();
+  #listed = new Map<string, { readonly directory: ListedDirectory; readonly left: Set<string>; floor: number }>();
   /** How often each directory was found ready to be closed. */
   readonly #idleRounds = new Map<string, number>();
 
@@ -53,9 +53,9 @@ export class PieceFolders {
     const used = [...this.#writeDirectories.values()].filter(({ pieces }) => pieces > 0);
     const listing = await listCluster(this.store, this.cluster);
     this.#listed = new Map(
-      listing.folders.map((folder) => [
-        folder.name,
-        { folder, left: new Set(folder.backups.map(({ path }) => path)), floor: folder.floor },
+      listing.directories.map((directory) => [
+        directory.name,
+        { directory, left: new Set(directory.backups.map(({ path }) => path)), floor: directory.floor },
       ]),
     );
     // Another agent may have closed a directory that never got a segment.
@@ -67,17 +67,17 @@ export class PieceFolders {
   /** Calls `write` with the path for a new backup. @throws {BlobStoreError} */
   async add<T>({ id, stream }: BackupHead, write: (path: string) => Promise<T>): Promise<T> {
     const segments = stream?.pieces ?? 1;
-    const folder = this.#folderFor(segments === 1 ? "single" : "merged", id);
-    const { name } = folder;
+    const directory = this.#directoryFor(segments === 1 ? "single" : "merged", id);
+    const { name } = directory;
     this.#busy.add(name);
     try {
-      if (!folder.isOpen) await inParallel(OPEN_MARKERS, (marker) => this.#writeMarker(`${OPEN}/${name}/${marker}`));
-      folder.isOpen = true;
-      const written = await write(`${folderPath(name)}${numberText(folder.next++)}-${id}`);
-      folder.pieces += segments;
+      if (!directory.isOpen) await inParallel(OPEN_MARKERS, (marker) => this.#writeMarker(`${OPEN}/${name}/${marker}`));
+      directory.isOpen = true;
+      const written = await write(`${segmentDirectoryPath(name)}${numberText(directory.next++)}-${id}`);
+      directory.pieces += segments;
       return written;
     } catch (error) {
-      if (folder.pieces >= ABANDON_SEGMENTS_MIN) this.#abandon(name);
+      if (directory.pieces >= ABANDON_SEGMENTS_MIN) this.#abandon(name);
       throw error;
     } finally {
       this.#busy.delete(name);
@@ -96,44 +96,44 @@ export class PieceFolders {
    * @throws {BlobStoreError}
    */
   async tidy(
-    now = maxOf([0, ...this.#listed.values().map(({ folder }) => lastChangeOf(folder))]),
+    now = maxOf([0, ...this.#listed.values().map(({ directory }) => lastChangeOf(directory))]),
   ): Promise<void> {
     await inParallel([...this.#listed.values()], async (listed) => {
-      const { folder, left } = listed;
-      const first = folder.backups.find(({ path }) => left.has(path));
-      const last = folder.backups.at(-1);
-      if (last === undefined && now - lastChangeOf(folder) >= CLOSE_AFTER.ms)
-        return await this.#closeIfDue(folder);
-      this.#idleRounds.delete(folder.name);
+      const { directory, left } = listed;
+      const first = directory.backups.find(({ path }) => left.has(path));
+      const last = directory.backups.at(-1);
+      if (last === undefined && now - lastChangeOf(directory) >= CLOSE_AFTER.ms)
+        return await this.#closeIfDue(directory);
+      this.#idleRounds.delete(directory.name);
       if (last === undefined) return;
       const floor = first?.number ?? last.number! + 1;
       if (floor <= listed.floor) return;
-      await this.#writeMarker(`${folderPath(folder.name)}${FLOOR}${numberText(floor)}`);
+      await this.#writeMarker(`${segmentDirectoryPath(directory.name)}${FLOOR}${numberText(floor)}`);
       listed.floor = floor;
     });
   }
 
   /** Returns the directory for a new backup. A floor is right only if the backups of a directory are written one after the other, so a busy directory gets no second one. */
-  #folderFor(kind: DirectoryKind, id: string): OwnFolder {
+  #directoryFor(kind: DirectoryKind, id: string): OwnDirectory {
     const own = this.#writeDirectories.get(kind);
     if (own && Math.max(own.pieces, own.next) < SEGMENTS_PER_DIRECTORY && !this.#busy.has(own.name)) return own;
     const [time, , , random] = id.split("-");
-    const folder = { name: `${time}-${kind}-${random}`, isOpen: false, next: 0, pieces: 0 };
-    this.#writeDirectories.set(kind, folder);
-    return folder;
+    const directory = { name: `${time}-${kind}-${random}`, isOpen: false, next: 0, pieces: 0 };
+    this.#writeDirectories.set(kind, directory);
+    return directory;
   }
 
-  #abandon(folder: string): void {
-    for (const [kind, { name }] of this.#writeDirectories) if (name === folder) this.#writeDirectories.delete(kind);
+  #abandon(directory: string): void {
+    for (const [kind, { name }] of this.#writeDirectories) if (name === directory) this.#writeDirectories.delete(kind);
   }
 
-  async #closeIfDue({ name, notes }: ListedFolder): Promise<void> {
+  async #closeIfDue({ name, notes }: ListedDirectory): Promise<void> {
     this.#abandon(name);
     const rounds = (this.#idleRounds.get(name) ?? 0) + 1;
     this.#idleRounds.set(name, rounds);
     if (rounds < CLOSE_AFTER.rounds) return;
     this.#idleRounds.delete(name);
-    if (this.#busy.has(name) || (await listFolder(this.store, this.cluster, name)).backups.length > 0) return;
+    if (this.#busy.has(name) || (await listSegmentDirectory(this.store, this.cluster, name)).backups.length > 0) return;
     for (const marker of notes) await this.store.delete(marker.name);
     this.#listed.delete(name);
   }
@@ -147,7 +147,7 @@ export class PieceFolders {
   }
 }
 
-function lastChangeOf({ notes, backups }: ListedFolder): number {
+function lastChangeOf({ notes, backups }: ListedDirectory): number {
   return maxOf([
     0,
     ...[...notes, ...backups.flatMap(({ data }) => data ?? [])].map(({ modifiedAt }) => modifiedAt),

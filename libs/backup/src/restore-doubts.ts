@@ -16,7 +16,7 @@ export interface TargetEvidence extends TargetContents<Manifest> {
   /** The ids of data without a manifest. */
   readonly unfinished?: readonly string[];
   /** The names of directories whose segments are missing. Each name begins with the time of its first segment, like a backup id. */
-  readonly emptyFolders?: readonly string[] | undefined;
+  readonly emptyDirectories?: readonly string[] | undefined;
 }
 
 /** The last backup that an agent or a member knows of. */
@@ -99,7 +99,7 @@ export function doubtOfNewest(
   }
   const emptiedDirectory = isLastBackupKnown
     ? undefined
-    : evidence.emptyFolders?.find((name) => secondOfName(name) > point.createdAt);
+    : evidence.emptyDirectories?.find((name) => secondOfName(name) > point.createdAt);
   if (emptiedDirectory !== undefined)
     return {
       reach: Infinity,

@@ -145,12 +145,12 @@ describe("evidence of a later state", () => {
     ["the newest manifest is gone", { ...targetOf(all), unfinished: [last.id] }, "offer 30"],
     [
       "later pieces are gone",
-      { ...targetOf(all), emptyFolders: [`${last.id.slice(0, 16)}-single-0`] },
+      { ...targetOf(all), emptyDirectories: [`${last.id.slice(0, 16)}-single-0`] },
       "offer 30",
     ],
     [
       "an earlier folder has got no piece",
-      { ...targetOf(all), emptyFolders: [`${old.id.slice(0, 16)}-single-0`] },
+      { ...targetOf(all), emptyDirectories: [`${old.id.slice(0, 16)}-single-0`] },
       "a 30",
     ],
     ["a later backup has another key", ofOtherKey(last), "offer 30"],

@@ -13,7 +13,7 @@ export class VersionedBlobStore extends MemoryBlobStore {
 
   /** Like S3, it reports a directory at its first blob, and skips the rest of it. */
   override async *list(...[prefix, , hints = {}]: Parameters<BlobStore["list"]>): AsyncGenerator<BlobInfo> {
-    const { startAfter = "", foundFolder } = hints;
+    const { startAfter = "", onDirectory: foundDirectory } = hints;
     const blobs = new Map<string, BlobInfo>();
     for await (const blob of super.list(prefix)) blobs.set(blob.name, blob);
     let skipped: string | undefined;
@@ -22,10 +22,10 @@ export class VersionedBlobStore extends MemoryBlobStore {
       const blob = blobs.get(name);
       const slash = name.indexOf("/", prefix.length);
       if (blob === undefined) this.passedMarkers += 1;
-      else if (foundFolder === undefined || slash < 0) yield blob;
+      else if (foundDirectory === undefined || slash < 0) yield blob;
       else {
         skipped = name.slice(0, slash + 1);
-        foundFolder(name.slice(0, slash));
+        foundDirectory(name.slice(0, slash));
       }
     }
   }

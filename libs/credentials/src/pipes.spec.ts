@@ -7,10 +7,10 @@ import { SecretFiles } from "./secret-files";
 
 it("a secret in a pipe is left to its first reader", async () => {
   using stack = new DisposableStack();
-  const folder = stack.adopt(mkdtempSync(join(tmpdir(), "pipes-")), (path) =>
+  const directory = stack.adopt(mkdtempSync(join(tmpdir(), "pipes-")), (path) =>
     rmSync(path, { recursive: true }),
   );
-  const pipe = join(folder, "secret");
+  const pipe = join(directory, "secret");
   execFileSync("mkfifo", [pipe]);
   const [take, warn] = [jest.fn(), jest.fn()];
   // Nobody writes to the pipe, so a read would never end.

@@ -1,5 +1,5 @@
 import { describeRefusal, describeWait, noteText } from "../src/advice";
-import type { QueryResponses, Facts, Flags, Folder, Greeting, Notice, OwnData } from "../src/facts";
+import type { QueryResponses, Facts, Flags, DiskState, Greeting, Notice, OwnData } from "../src/facts";
 import { ACTIVE_RECORD, NO_RECORD, type Identity, type MemberRecord, type Retired } from "../src/record";
 import { decide } from "../src/start";
 import type { Step } from "../src/step";
@@ -93,22 +93,22 @@ export function dataUpTo(index: number): OwnData {
 }
 
 /** Returns the directory of a member that has run, with these changes in its record. */
-export function usedWith(overrides: Partial<MemberRecord>): Pick<Folder, "record"> {
+export function usedWith(overrides: Partial<MemberRecord>): Pick<DiskState, "record"> {
   return { record: { ...RUN, ...overrides } };
 }
 
-export function usedBy(overrides: Partial<Identity>): Pick<Folder, "record"> {
+export function usedBy(overrides: Partial<Identity>): Pick<DiskState, "record"> {
   return usedWith({ identity: { ...IDENTITY, ...overrides } });
 }
 
 export function retired(
   state: Retired["state"],
   overrides: Pick<Retired, "extraWrites"> & { readonly fromIndex?: number } = {},
-): Pick<Folder, "record"> {
+): Pick<DiskState, "record"> {
   return usedWith({ retirement: { state, clusterId: 8n, ...overrides } });
 }
 
-export function emptyWith(overrides: Partial<MemberRecord>): Pick<Folder, "contents" | "record"> {
+export function emptyWith(overrides: Partial<MemberRecord>): Pick<DiskState, "contents" | "record"> {
   return { ...EMPTY, record: { ...EMPTY.record, ...overrides } };
 }
 
@@ -147,13 +147,13 @@ export function says(text: RegExp): { readonly text: unknown } {
 /** Returns the start input of a member that has run, sees no peer, and is connected, unless the arguments say otherwise. */
 export function factsOf(
   flags: Partial<Flags>,
-  folder: Partial<Folder> = {},
+  directory: Partial<DiskState> = {},
   responses: Heard = {},
   overrides: Partial<Facts> = {},
 ): Facts {
   return {
     flags: { ...FLAGS, ...flags },
-    folder: { path: "dir", contents: "member", record: RUN, ...folder },
+    directory: { path: "dir", contents: "member", record: RUN, ...directory },
     heard: { ...NO_PEER_RESPONDS, ...(responses as Partial<QueryResponses>) },
     network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: [] },
     drawn: { directoryId: "new", memberId: 77n, clusterId: { renamed: 20n, separated: 21n } },

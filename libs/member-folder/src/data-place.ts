@@ -11,7 +11,7 @@ import { RECORD_FILE } from "./record-schema";
 
 /** A `--data-dir` of either kind: that of a separate raft-node, or that of `quorate member`, which contains the raft-node's directory. */
 export interface DataPlace {
-  readonly folder: string;
+  readonly directory: string;
   readonly nodeDir: string;
   readonly isSeparateNode: boolean;
   read(): MemberRecord;
@@ -19,17 +19,17 @@ export interface DataPlace {
 }
 
 /** Detects the kind of a data directory. An empty one counts as that of `quorate member`. */
-export function dataPlaceAt(folder: string): DataPlace {
+export function dataPlaceAt(directory: string): DataPlace {
   const isSeparateNode =
-    [LOG_DIRECTORY, RECORD_FILE].some((name) => existsSync(join(folder, name))) ||
-    isQuarantining(folder) ||
-    quarantinedIn(folder).length > 0;
+    [LOG_DIRECTORY, RECORD_FILE].some((name) => existsSync(join(directory, name))) ||
+    isQuarantining(directory) ||
+    quarantinedIn(directory).length > 0;
   return {
-    folder,
+    directory,
     isSeparateNode,
-    nodeDir: isSeparateNode ? folder : join(ownDirectoryIn(folder), "member"),
-    read: () => (isSeparateNode ? readRecord(folder) : readMemberRecord(folder)),
+    nodeDir: isSeparateNode ? directory : join(ownDirectoryIn(directory), "member"),
+    read: () => (isSeparateNode ? readRecord(directory) : readMemberRecord(directory)),
     write: (record) =>
-      isSeparateNode ? Promise.resolve(writeRecord(folder, record)) : writeMemberRecord(folder, record),
+      isSeparateNode ? Promise.resolve(writeRecord(directory, record)) : writeMemberRecord(directory, record),
   };
 }

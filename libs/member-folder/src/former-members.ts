@@ -6,22 +6,22 @@ import { asideNames, freeAsideName } from "./node/aside";
 export const FORMER_PREFIX = "former-";
 
 /** Returns `former-N` with a higher number than all others. */
-export function freeFormerName(folder: string): string {
-  return freeAsideName(folder, FORMER_PREFIX);
+export function freeFormerName(directory: string): string {
+  return freeAsideName(directory, FORMER_PREFIX);
 }
 
 /** Returns the directories where the data of former members may be. Some of them don't exist. */
-export function formerNodeDirectories(folder: string): string[] {
-  return asideNames(folder, FORMER_PREFIX).flatMap((name) => [
-    join(folder, name, "member"),
-    join(folder, name, INSIDE_ETCD, "member"),
+export function formerNodeDirectories(directory: string): string[] {
+  return asideNames(directory, FORMER_PREFIX).flatMap((name) => [
+    join(directory, name, "member"),
+    join(directory, name, INSIDE_ETCD, "member"),
   ]);
 }
 
 /** Returns the directories to which `quorate-kubeadm` may have moved data, for a restore or a rollback to etcd. */
-export function replacedNodeDirectories(folder: string): string[] {
+export function replacedNodeDirectories(directory: string): string[] {
   return [
-    ...asideNames(folder, "member.old-").map((name) => join(folder, name)),
-    ...asideNames(folder, `${INSIDE_ETCD}.old-`).map((name) => join(folder, name, "member")),
+    ...asideNames(directory, "member.old-").map((name) => join(directory, name)),
+    ...asideNames(directory, `${INSIDE_ETCD}.old-`).map((name) => join(directory, name, "member")),
   ];
 }

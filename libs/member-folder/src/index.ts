@@ -15,7 +15,7 @@ export {
   givenDirectory,
   hasTakenOver,
   INSIDE_ETCD,
-  isEtcdFolder,
+  isEtcdDirectory,
   memberDirectory,
   ownDirectoryIn,
   TAKEOVER_FILE,
@@ -27,7 +27,7 @@ export {
   replacedNodeDirectories,
 } from "./former-members";
 export { readMemberRecord, writeMemberRecord } from "./member-record";
-export { readNodeFolder } from "./node-folder";
+export { readNodeDirectory } from "./node-folder";
 export { AnchorFile } from "./node/anchor-file";
 export { ANCHOR_FILE, anchorOf, LOG_DIRECTORY } from "./node/anchor-of";
 export { asideNames, freeAsideName, moveInto } from "./node/aside";

@@ -4,17 +4,17 @@ import { dirname, join } from "node:path";
 import { etcdDirectory, memberDirectory } from "./member-directory";
 
 describe("the directory of a member", () => {
-  let folder: string;
+  let directory: string;
 
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "quorate-directory-"));
+    directory = mkdtempSync(join(tmpdir(), "quorate-directory-"));
   });
-  afterEach(() => rmSync(folder, { recursive: true }));
+  afterEach(() => rmSync(directory, { recursive: true }));
 
   function touch(...names: readonly string[]): void {
     for (const name of names) {
-      mkdirSync(dirname(join(folder, name)), { recursive: true });
-      writeFileSync(join(folder, name), "");
+      mkdirSync(dirname(join(directory, name)), { recursive: true });
+      writeFileSync(join(directory, name), "");
     }
   }
 
@@ -26,14 +26,14 @@ describe("the directory of a member", () => {
     ["still there when etcd's files were moved away", ["quorate/member.json"], "quorate", false],
   ])("is %s", (_what, files, expected, hasEtcd) => {
     touch(...files);
-    const options = { name: "m1", dataDir: folder };
-    expect(memberDirectory(options)).toBe(join(folder, expected));
-    expect(etcdDirectory(options)).toBe(hasEtcd ? folder : undefined);
+    const options = { name: "m1", dataDir: directory };
+    expect(memberDirectory(options)).toBe(join(directory, expected));
+    expect(etcdDirectory(options)).toBe(hasEtcd ? directory : undefined);
   });
 
   it("is made anew when the operator has moved it away", () => {
     touch("member/snap/db", "quorate/member.json");
-    renameSync(join(folder, "quorate"), join(folder, "quorate.old"));
-    expect(memberDirectory({ name: "m1", dataDir: folder })).toBe(join(folder, "quorate"));
+    renameSync(join(directory, "quorate"), join(directory, "quorate.old"));
+    expect(memberDirectory({ name: "m1", dataDir: directory })).toBe(join(directory, "quorate"));
   });
 });

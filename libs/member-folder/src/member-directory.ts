@@ -20,14 +20,14 @@ export function memberDirectory(options: DirectoryOptions): string {
   return ownDirectoryIn(givenDirectory(options));
 }
 
-export function ownDirectoryIn(folder: string): string {
-  return hasTakenOver(folder) || isUntouchedEtcd(folder) ? join(folder, INSIDE_ETCD) : folder;
+export function ownDirectoryIn(directory: string): string {
+  return hasTakenOver(directory) || isUntouchedEtcd(directory) ? join(directory, INSIDE_ETCD) : directory;
 }
 
 /** Returns the etcd data directory that contains this member's directory, or `undefined` if etcd has never run there. */
 export function etcdDirectory(options: DirectoryOptions): string | undefined {
   const dataDir = givenDirectory(options);
-  return isEtcdFolder(dataDir) && memberDirectory(options) !== dataDir ? dataDir : undefined;
+  return isEtcdDirectory(dataDir) && memberDirectory(options) !== dataDir ? dataDir : undefined;
 }
 
 /** Returns the absolute path of `--data-dir`. The default is `NAME.quorate`, or `NAME.etcd` if only that exists. */
@@ -41,15 +41,15 @@ export function etcdDefaultDirectory(name: string): string | undefined {
 }
 
 /** Whether Quorate has taken over this etcd data directory. It stays true if etcd's files were moved away since. */
-export function hasTakenOver(folder: string): boolean {
-  return [MEMBER_FILE, TAKEOVER_FILE].some((name) => existsSync(join(folder, INSIDE_ETCD, name)));
+export function hasTakenOver(directory: string): boolean {
+  return [MEMBER_FILE, TAKEOVER_FILE].some((name) => existsSync(join(directory, INSIDE_ETCD, name)));
 }
 
 /** Whether this is an etcd data directory that Quorate hasn't used. An etcd that was started by mistake in a Quorate member's directory leaves its files there too. */
-function isUntouchedEtcd(folder: string): boolean {
-  return isEtcdFolder(folder) && !existsSync(join(folder, MEMBER_FILE));
+function isUntouchedEtcd(directory: string): boolean {
+  return isEtcdDirectory(directory) && !existsSync(join(directory, MEMBER_FILE));
 }
 
-export function isEtcdFolder(folder: string): boolean {
-  return existsSync(join(folder, "member", "snap", "db"));
+export function isEtcdDirectory(directory: string): boolean {
+  return existsSync(join(directory, "member", "snap", "db"));
 }

@@ -11,39 +11,39 @@ const identityIn = (clusterId: bigint): Identity => ({
 });
 
 describe("the record of a recovered member", () => {
-  let folder: string;
-  const path = (): string => join(folder, "recovered.json");
-  beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "recovery-file-"))));
-  afterEach(() => rmSync(folder, { recursive: true }));
+  let directory: string;
+  const path = (): string => join(directory, "recovered.json");
+  beforeEach(() => void (directory = mkdtempSync(join(tmpdir(), "recovery-file-"))));
+  afterEach(() => rmSync(directory, { recursive: true }));
 
   it("holds the forks, and repeats the ids where they outlast a quarantine", async () => {
     const lineage = {
       clusterId: 2n,
       ancestors: [{ clusterId: 0xa1n, fork: { term: 2, index: 9, revision: 4 } }],
     };
-    await writeMemberRecord(folder, { ...ACTIVE_RECORD, identity: identityIn(2n), lineage });
+    await writeMemberRecord(directory, { ...ACTIVE_RECORD, identity: identityIn(2n), lineage });
     expect(JSON.parse(readFileSync(path(), "utf8"))).toEqual({ format: 1, formerIds: ["a1"] });
-    expect(readMemberRecord(folder).lineage).toEqual(lineage);
+    expect(readMemberRecord(directory).lineage).toEqual(lineage);
   });
 
   it("creates the directory of a reinstalled machine", async () => {
-    await writeMemberRecord(join(folder, "new"), { ...NO_RECORD, addresses: { rejoin: ["http://m1:2380"] } });
-    expect(readMemberRecord(join(folder, "new")).addresses.rejoin).toEqual(["http://m1:2380"]);
+    await writeMemberRecord(join(directory, "new"), { ...NO_RECORD, addresses: { rejoin: ["http://m1:2380"] } });
+    expect(readMemberRecord(join(directory, "new")).addresses.rejoin).toEqual(["http://m1:2380"]);
   });
 
   it("is read from the files that have outlasted a quarantine", async () => {
     const clusterId = drawClusterId(true);
-    await writeMember(folder, identityIn(clusterId));
+    await writeMember(directory, identityIn(clusterId));
     writeFileSync(path(), '{"format":1,"formerIds":["a1"]}');
-    expect(readMemberRecord(folder).lineage).toEqual({ clusterId, ancestors: [{ clusterId: 0xa1n }] });
+    expect(readMemberRecord(directory).lineage).toEqual({ clusterId, ancestors: [{ clusterId: 0xa1n }] });
   });
 
   it("doesn't count for data that were restored later", async () => {
-    await writeMember(folder, identityIn(0xa1n));
+    await writeMember(directory, identityIn(0xa1n));
     writeFileSync(path(), '{"format":1,"formerIds":["a1"]}');
-    const record = readMemberRecord(folder);
+    const record = readMemberRecord(directory);
     expect(record.lineage).toBeUndefined();
-    await writeMemberRecord(folder, record);
+    await writeMemberRecord(directory, record);
     expect(existsSync(path())).toBe(false);
   });
 
@@ -53,7 +53,7 @@ describe("the record of a recovered member", () => {
     ["null", "is corrupt (Invalid input: expected object"],
   ])("is refused by name if it is %s", (text, reason) => {
     writeFileSync(path(), text);
-    expect(() => readMemberRecord(folder)).toThrow(reason);
-    expect(() => readMemberRecord(folder)).toThrow(path());
+    expect(() => readMemberRecord(directory)).toThrow(reason);
+    expect(() => readMemberRecord(directory)).toThrow(path());
   });
 });

@@ -11,24 +11,24 @@ import { withRecoveredFile, writeRecoveredFile } from "./record/recovered-file";
 /**
  * Returns the record of a `quorate member`. `member.json` and `recovered.json` have the parts that outlast a quarantine.
  *
- * @param folder `--data-dir`. After a takeover, the member's own directory is inside it.
+ * @param directory `--data-dir`. After a takeover, the member's own directory is inside it.
  * @throws {StoredMemberError} A file is corrupt.
  */
-export function readMemberRecord(folder: string): MemberRecord {
-  const dataDir = ownDirectoryIn(folder);
+export function readMemberRecord(directory: string): MemberRecord {
+  const dataDir = ownDirectoryIn(directory);
   const record = readRecord(join(dataDir, "member"));
   const identity =
     readMember(dataDir) ?? (record.membership.state === "active" ? record.identity : undefined);
-  return withRecoveredFile(folder, { ...record, identity });
+  return withRecoveredFile(directory, { ...record, identity });
 }
 
 /** Writes the files whose contents change. */
-export async function writeMemberRecord(folder: string, record: MemberRecord): Promise<void> {
-  const dataDir = ownDirectoryIn(folder);
+export async function writeMemberRecord(directory: string, record: MemberRecord): Promise<void> {
+  const dataDir = ownDirectoryIn(directory);
   const { identity } = record;
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   // This file is written first, because a member whose cluster is being replaced must know which cluster to join.
-  writeRecoveredFile(folder, record);
+  writeRecoveredFile(directory, record);
   writeRecord(join(dataDir, "member"), record);
   if (identity !== undefined && jsonWithIds(identity) !== jsonWithIds(readMember(dataDir) ?? {}))
     await writeMember(dataDir, identity);

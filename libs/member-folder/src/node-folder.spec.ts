@@ -6,7 +6,7 @@ import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { SlottedAnchor } from "@quorate/storage";
 import { AnchorFile } from "./node/anchor-file";
 import { directoryIdOf, readRecord, writeRecord } from "./record/record-file";
-import { readNodeFolder } from "./node-folder";
+import { readNodeDirectory } from "./node-folder";
 
 const UNUSED: MemberRecord = { ...NO_RECORD, directoryId: "d1" };
 const BEGUN: MemberRecord = {
@@ -42,7 +42,7 @@ describe("a raft-node's directory", () => {
   ])("with %s is known as such", (_what, record, files, contents) => {
     if (record !== undefined) writeRecord(dataDir, record);
     for (const name of files) put(name);
-    expect(readNodeFolder(dataDir).contents).toBe(contents);
+    expect(readNodeDirectory(dataDir).contents).toBe(contents);
   });
 
   it("keeps the id that the other initial members know", () => {

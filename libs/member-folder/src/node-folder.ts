@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { Corruption, Folder, MemberRecord } from "@quorate/lifecycle";
+import type { Corruption, DiskState, MemberRecord } from "@quorate/lifecycle";
 import { namesIn } from "@quorate/options";
 import { ID } from "@quorate/storage";
 import { ANCHOR_FILE, anchorOf, LOG_DIRECTORY } from "./node/anchor-of";
@@ -14,7 +14,7 @@ import { isQuarantining, quarantinedIn } from "./node/quarantine";
 import { RECORD_FILE } from "./record-schema";
 
 /** Returns what a raft-node's directory holds. @throws {StorageFormatError} A newer build wrote its record. */
-export function readNodeFolder(path: string): Folder {
+export function readNodeDirectory(path: string): DiskState {
   const record = readRecord(path);
   return {
     path,
@@ -26,13 +26,13 @@ export function readNodeFolder(path: string): Folder {
   };
 }
 
-function findUnfinishedOperation(path: string, { recovery }: MemberRecord): Folder["unfinished"] {
+function findUnfinishedOperation(path: string, { recovery }: MemberRecord): DiskState["unfinished"] {
   if (isQuarantining(path)) return "quarantine";
   if (isPlacingData(path)) return "initial-backup";
   return recovery.state === "applying" || hasInPlaceOrder(path) ? "recovery-in-place" : undefined;
 }
 
-function classifyContents(path: string, { membership, directoryId }: MemberRecord): Folder["contents"] {
+function classifyContents(path: string, { membership, directoryId }: MemberRecord): DiskState["contents"] {
   const has = (...names: string[]): boolean => existsSync(join(path, ...names));
   if (isHalfRestored(path)) return "half-restored";
   if (membership.state === "active") return has(LOG_DIRECTORY) ? "member" : "log-lost";

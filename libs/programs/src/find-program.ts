@@ -2,33 +2,33 @@ import { accessSync, constants } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 
 /** Debian installs servers in directories that are not in the PATH of an ordinary user. */
-const SERVER_FOLDERS = ["/usr/sbin", "/usr/local/sbin", "/opt/homebrew/bin"];
+const SERVER_DIRECTORIES = ["/usr/sbin", "/usr/local/sbin", "/opt/homebrew/bin"];
 
-export function pathFolders(path = process.env.PATH ?? ""): string[] {
-  return path.split(delimiter).filter((folder) => folder !== "");
+export function pathDirectories(path = process.env.PATH ?? ""): string[] {
+  return path.split(delimiter).filter((directory) => directory !== "");
 }
 
-export function searchedFolders(path?: string): string[] {
-  return [...pathFolders(path), ...SERVER_FOLDERS];
+export function searchedDirectories(path?: string): string[] {
+  return [...pathDirectories(path), ...SERVER_DIRECTORIES];
 }
 
 /** Returns the path of a program, or `undefined` if it is not installed. */
 export function findProgram(
   name: string,
-  folders: readonly string[] = searchedFolders(),
+  directories: readonly string[] = searchedDirectories(),
 ): string | undefined {
-  return folders.map((folder) => join(folder, name)).find(isExecutable);
+  return directories.map((directory) => join(directory, name)).find(isExecutable);
 }
 
 /**
  * Returns the path of nats-server.
  *
- * @param ownFolder The directory with Quorate's own copy, for machines that have none on the PATH. Default: `node_modules/.bin` of a checkout.
+ * @param ownDirectory The directory with Quorate's own copy, for machines that have none on the PATH. Default: `node_modules/.bin` of a checkout.
  */
 export function findNatsServer(
-  ownFolder = join(dirname(process.execPath), "../../.bin"),
+  ownDirectory = join(dirname(process.execPath), "../../.bin"),
 ): string | undefined {
-  return findProgram("nats-server", [...pathFolders(), ownFolder, ...SERVER_FOLDERS]);
+  return findProgram("nats-server", [...pathDirectories(), ownDirectory, ...SERVER_DIRECTORIES]);
 }
 
 /** Returns advice on how to install nats-server on this system. */

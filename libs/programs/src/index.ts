@@ -2,8 +2,8 @@ export {
   findNatsServer,
   findProgram,
   natsServerInstallation,
-  pathFolders,
-  searchedFolders,
+  pathDirectories,
+  searchedDirectories,
 } from "./find-program";
 export { accepts, addressOf, freePort, PortReservations, isPortFree } from "./ports";
 export { RestartPolicy } from "./restart-policy";

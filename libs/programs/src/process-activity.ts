@@ -31,7 +31,7 @@ export async function processActivity(pid: number): Promise<ProcessActivity | un
 }
 
 /** Reads a `stat` file of `/proc`, and returns the fields after the program's name, which may contain spaces. */
-async function readStatFields(folder: string): Promise<string[]> {
-  const text = await readFile(`${folder}/stat`, "latin1");
+async function readStatFields(directory: string): Promise<string[]> {
+  const text = await readFile(`${directory}/stat`, "latin1");
   return text.slice(text.lastIndexOf(")") + 2).split(" ");
 }

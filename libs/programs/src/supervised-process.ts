@@ -16,7 +16,7 @@ export interface Launch {
   /** Lets this process exit while the child still runs. */
   readonly isBackground?: boolean;
   /** Runs the program under a guard: a wrapper shell that notices when this process exits or is killed. The guard then sends `signal` to the program, and deletes `directory`. `pid` is that of the shell. Without a guard, the program is killed when this process exits, but survives if this process is killed. */
-  readonly guard?: { readonly signal: "INT" | "KILL"; readonly folder?: string };
+  readonly guard?: { readonly signal: "INT" | "KILL"; readonly directory?: string };
 }
 
 /** An unexpected exit of a process. */
@@ -173,7 +173,7 @@ export class SupervisedProcess {
 
 /* eslint-disable quorate/no-blocking-calls -- only commands and tests give a file as the output */
 function spawnChild({ command, env, output, isDetached = false, isBackground, guard }: Launch): ChildProcess {
-  const shell = guard === undefined ? [] : ["/bin/sh", "-c", GUARD_SCRIPT, "sh", guard.signal, guard.folder ?? ""];
+  const shell = guard === undefined ? [] : ["/bin/sh", "-c", GUARD_SCRIPT, "sh", guard.signal, guard.directory ?? ""];
   const [program = "", ...args] = [...shell, ...command];
   const log = typeof output === "string" ? openSync(output, "a") : "pipe";
   const child = spawn(program, args, {

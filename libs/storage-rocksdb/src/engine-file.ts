@@ -5,7 +5,7 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
-import { BINDING, fetchedBinding, packageFolder } from "./portable/binding-package";
+import { BINDING, fetchedBinding, packageDirectory } from "./portable/binding-package";
 import { compiledEngine } from "./portable/compile";
 import type { Architecture } from "./portable/makefile";
 import { processorLevel } from "./portable/processor";
@@ -14,7 +14,7 @@ export { compiledEngine };
 
 const ENGINE_FILE_KEY = "quorate.engine-file";
 /** The root of the checkout or of the package `quorate`, or the directory of the programs in an image. */
-const PROGRAM_FOLDER = __dirname.replace(/(?:\/(?:libs|services)\/[^/]+\/(?:src|dist))?(?:\/threads)?$/, "");
+const PROGRAM_DIRECTORY = __dirname.replace(/(?:\/(?:libs|services)\/[^/]+\/(?:src|dist))?(?:\/threads)?$/, "");
 
 /**
  * Returns the module with RocksDB's binding for this processor. Threads that start later inherit the choice.
@@ -44,18 +44,18 @@ function chooseFile(): string {
 }
 
 function shippedEnginePath(processor: Architecture | "avx2"): string {
-  return join(PROGRAM_FOLDER, `rocksdb-${processor}.node`);
+  return join(PROGRAM_DIRECTORY, `rocksdb-${processor}.node`);
 }
 
 function prebuiltEnginePath(): string {
-  if (packageFolder(BINDING.name) !== undefined) return `${BINDING.name}/binding`;
+  if (packageDirectory(BINDING.name) !== undefined) return `${BINDING.name}/binding`;
   return join(fetchedBinding(), `prebuilds/${process.platform}-${process.arch}/@nxtedition+rocksdb.node`);
 }
 
 /** Returns the path of the portable engine, and compiles it if need be. An installed package keeps a copy, because its service may run as another user, without a cache. */
 function portableEnginePath(architecture: Architecture): string {
   const file = compiledEngine(architecture);
-  if (!PROGRAM_FOLDER.includes("/node_modules/")) return file;
+  if (!PROGRAM_DIRECTORY.includes("/node_modules/")) return file;
   try {
     const temporaryPath = `${shippedEnginePath(architecture)}.${crypto.randomUUID()}`;
     writeFileSync(temporaryPath, readFileSync(file), { flush: true });

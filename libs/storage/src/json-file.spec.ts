@@ -8,13 +8,13 @@ import { ID, TEXTS_BY_ID } from "./json-ids";
 
 const KIND = { format: 1, schema: z.object({ id: ID, names: TEXTS_BY_ID.optional() }) };
 
-let folder: string;
+let directory: string;
 let path: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "json-file-"));
-  path = join(folder, "file.json");
+  directory = mkdtempSync(join(tmpdir(), "json-file-"));
+  path = join(directory, "file.json");
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 describe("a JSON file", () => {
   it("holds its format, and ids of 64 bits", () => {

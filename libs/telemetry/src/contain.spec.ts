@@ -30,12 +30,12 @@ describe("an exception in telemetry", () => {
   });
 
   it("is logged by a service at a limited rate, even if each has another text", () => {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-log-"));
-    startLog({ service: "test", name: "m1", level: "warn", outputs: [join(folder, "log")] });
+    const directory = mkdtempSync(join(tmpdir(), "quorate-log-"));
+    startLog({ service: "test", name: "m1", level: "warn", outputs: [join(directory, "log")] });
     for (let at = 0; at < 500; at += 1) telemetryFailed("auditing", new Error(`bug ${at}`));
     flushLogs();
-    const log = readFileSync(join(folder, "log"), "utf8");
-    rmSync(folder, { recursive: true });
+    const log = readFileSync(join(directory, "log"), "utf8");
+    rmSync(directory, { recursive: true });
     expect(log.match(/auditing has met a bug/g)).toHaveLength(101);
     expect(log).toContain('"repeats":400');
   });

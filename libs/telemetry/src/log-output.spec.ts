@@ -8,9 +8,9 @@ import { droppedLogLines, LogOutput } from "./log-output";
 const lineOf = (at: number): string => `${String(at).padEnd(1023)}\n`;
 
 describe("LogOutput", () => {
-  let folder: string;
-  beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "quorate-log-"))));
-  afterEach(() => rmSync(folder, { recursive: true }));
+  let directory: string;
+  beforeEach(() => (directory = mkdtempSync(join(tmpdir(), "quorate-log-"))));
+  afterEach(() => rmSync(directory, { recursive: true }));
 
   it("keeps 1 MiB for a full disk, and counts the other lines", () => {
     const output = new LogOutput("/dev/full", () => undefined);
@@ -21,7 +21,7 @@ describe("LogOutput", () => {
   });
 
   it("doesn't wait for a pipe that nobody reads, and says how many lines it has lost once somebody does", async () => {
-    const path = join(folder, "pipe");
+    const path = join(directory, "pipe");
     execFileSync("mkfifo", [path]);
     const idleReader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
     const output: LogOutput = new LogOutput(path, (dropped) => output.write(`lost ${dropped}\n`));
@@ -40,7 +40,7 @@ describe("LogOutput", () => {
   });
 
   it("writes the last lines to a file when the process ends", () => {
-    const path = join(folder, "log");
+    const path = join(directory, "log");
     const output = new LogOutput(path, () => undefined);
     output.write("why\n");
     output.flush();

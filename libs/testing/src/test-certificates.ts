@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-const FOLDER = join(__dirname, "../certificates");
+const DIRECTORY = join(__dirname, "../certificates");
 
 export type TestCertificateName =
   "authority" | "server" | "replacement" | "client" | "intruder" | "revoked" | "revocations";
@@ -10,9 +10,9 @@ export type TestCertificateName =
  * second), and of clients (`intruder` is signed by another CA, `revoked` is in the list `revocations`).
  */
 export function testCertificate(name: TestCertificateName): string {
-  return join(FOLDER, `${name}.pem`);
+  return join(DIRECTORY, `${name}.pem`);
 }
 
 export function testKey(name: Exclude<TestCertificateName, "authority" | "revocations">): string {
-  return join(FOLDER, `${name}.key`);
+  return join(DIRECTORY, `${name}.key`);
 }

@@ -14,24 +14,24 @@ import { TlsTermination, type TlsOptions } from "./tls-termination";
 
 const ca = readFileSync(testCertificate("authority"));
 
-let folder: string;
+let directory: string;
 let now = 0;
 let server: Server | undefined;
 let tls: TlsTermination;
 let logged: string[] = [];
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "quorate-tls-"));
+  directory = mkdtempSync(join(tmpdir(), "quorate-tls-"));
   install("cert", testCertificate("server"));
   install("key", testKey("server"));
 });
 afterEach(() => {
   server?.close();
   logged = [];
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
-const path = (name: "cert" | "key" | "ca" | "crl"): string => join(folder, name);
+const path = (name: "cert" | "key" | "ca" | "crl"): string => join(directory, name);
 
 /** Replaces a file, as a new one that was renamed. */
 function install(name: "cert" | "key" | "ca" | "crl", from: string | Buffer): void {

@@ -127,22 +127,22 @@ describe("a simple token", () => {
 });
 
 describe("a JSON Web Token", () => {
-  let folder: string;
+  let directory: string;
   let keys: string;
 
   beforeAll(() => {
-    folder = mkdtempSync(join(tmpdir(), "jwt-"));
+    directory = mkdtempSync(join(tmpdir(), "jwt-"));
     const { privateKey, publicKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
-    writeFileSync(join(folder, "key"), privateKey.export({ type: "pkcs8", format: "pem" }));
-    writeFileSync(join(folder, "pub"), publicKey.export({ type: "spki", format: "pem" }));
-    writeFileSync(join(folder, "secret"), "shared by all members");
-    keys = `priv-key=${folder}/key,pub-key=${folder}/pub`;
+    writeFileSync(join(directory, "key"), privateKey.export({ type: "pkcs8", format: "pem" }));
+    writeFileSync(join(directory, "pub"), publicKey.export({ type: "spki", format: "pem" }));
+    writeFileSync(join(directory, "secret"), "shared by all members");
+    keys = `priv-key=${directory}/key,pub-key=${directory}/pub`;
   });
 
-  afterAll(() => rmSync(folder, { recursive: true }));
+  afterAll(() => rmSync(directory, { recursive: true }));
 
   it.each(["RS256", "PS512", "HS256"])("holds its user and the auth revision: %s", (method) => {
-    const given = method === "HS256" ? `priv-key=${folder}/secret` : keys;
+    const given = method === "HS256" ? `priv-key=${directory}/secret` : keys;
     const tokens = new JwtTokens(jwtSettingsOf(`jwt,sign-method=${method},${given},ttl=1m`));
     const { token } = tokens.issue(state, ann) as { readonly token: string };
     expect(tokens.callerOf(state, token)).toEqual({ user: "ann ♥", revision: 7, since: undefined });
@@ -154,7 +154,7 @@ describe("a JSON Web Token", () => {
   });
 
   it("follows a replaced key file, but not an empty or short one", async () => {
-    const path = join(folder, "replaced");
+    const path = join(directory, "replaced");
     const setting = `jwt,sign-method=HS256,priv-key=${path}`;
     writeFileSync(path, "the first shared secret");
     const tokens = new RenewedJwtTokens(setting, { now: Date.now });
@@ -175,7 +175,7 @@ describe("a JSON Web Token", () => {
 
   it("can be checked without the key that signs", () => {
     const issuer = new JwtTokens(jwtSettingsOf(`jwt,sign-method=RS256,${keys}`));
-    const checker = new JwtTokens(jwtSettingsOf(`jwt,sign-method=RS256,pub-key=${folder}/pub`));
+    const checker = new JwtTokens(jwtSettingsOf(`jwt,sign-method=RS256,pub-key=${directory}/pub`));
     const { token } = issuer.issue(state, ann) as { readonly token: string };
     expect(checker.callerOf(state, token)?.user).toBe("ann ♥");
     expect(checker.issue(state, ann)).toBe("check-only-key");
@@ -183,7 +183,7 @@ describe("a JSON Web Token", () => {
 
   it("is refused by another cluster with the same key files, unless it names none", () => {
     const at = (id: bigint): TokenProvider =>
-      broker().join(id, `jwt,sign-method=HS256,priv-key=${folder}/secret`);
+      broker().join(id, `jwt,sign-method=HS256,priv-key=${directory}/secret`);
     const token = issuedBy(at(0xc1n));
     expect(at(0xc1n).callerOf(state, token)?.user).toBe(ann.name);
     expect(at(0xc2n).callerOf(state, token)).toBeUndefined();
@@ -201,11 +201,11 @@ describe("a JSON Web Token", () => {
     ["RS256", () => generateKeyPairSync("rsa", { modulusLength: 2048 })],
   ])("needs a pub-key that belongs to priv-key: %s", (method, newPair) => {
     const [own, other] = [newPair(), newPair()];
-    writeFileSync(join(folder, "own"), own.privateKey.export({ type: "pkcs8", format: "pem" }));
+    writeFileSync(join(directory, "own"), own.privateKey.export({ type: "pkcs8", format: "pem" }));
     const problems = [own, other].map(({ publicKey }) => {
-      writeFileSync(join(folder, "given"), publicKey.export({ type: "spki", format: "pem" }));
+      writeFileSync(join(directory, "given"), publicKey.export({ type: "spki", format: "pem" }));
       return checkTokenSettings({
-        authToken: `jwt,sign-method=${method},priv-key=${folder}/own,pub-key=${folder}/given`,
+        authToken: `jwt,sign-method=${method},priv-key=${directory}/own,pub-key=${directory}/given`,
       });
     });
     expect(problems).toEqual([[], [expect.stringContaining("pub-key doesn't belong to priv-key")]]);
@@ -221,7 +221,7 @@ describe("a JSON Web Token", () => {
     expect(problemOf("jwt,sign-method=none,pub-key=x")).toMatch(/sign-method must be one of/);
     expect(problemOf("jwt,sign-method=RS256")).toMatch(/needs priv-key or pub-key/);
     expect(problemOf("jwt,sign-method=RS256,pub-key=/nowhere")).toMatch(/cannot read pub-key/);
-    expect(problemOf(`jwt,sign-method=RS256,priv-key=${folder}/secret`)).toMatch(/no private key/);
+    expect(problemOf(`jwt,sign-method=RS256,priv-key=${directory}/secret`)).toMatch(/no private key/);
     expect(problemOf(`jwt,sign-method=ES256,${keys}`)).toMatch(/none for ES256/);
     expect(problemOf("jwt,sign-method=RS256,public=x")).toMatch(/"public=x" is none of/);
     expect(problemOf(`jwt,sign-method=RS256,${keys},ttl=soon`)).toMatch(/not a time/);

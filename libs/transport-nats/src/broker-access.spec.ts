@@ -5,16 +5,16 @@ import { brokerAccess, loginOf, newBrokerCredentials, publicKeyIn } from "./brok
 import { BrokerAccessError } from "./errors";
 
 describe("brokerAccess", () => {
-  let folder: string;
+  let directory: string;
   const { seed, publicKey } = newBrokerCredentials();
 
   beforeAll(() => {
-    folder = mkdtempSync(join(tmpdir(), "quorate-access-"));
+    directory = mkdtempSync(join(tmpdir(), "quorate-access-"));
   });
-  afterAll(() => rmSync(folder, { recursive: true }));
+  afterAll(() => rmSync(directory, { recursive: true }));
 
   function file(name: string, content: string, mode = 0o600): string {
-    const path = join(folder, name);
+    const path = join(directory, name);
     writeFileSync(path, content);
     chmodSync(path, mode);
     return path;
@@ -81,8 +81,8 @@ describe("brokerAccess", () => {
   });
 
   it.each([
-    ["a file that is not there", () => ({ brokerCredentials: join(folder, "none") }), /Cannot read/],
-    ["a directory", () => ({ brokerCredentials: folder }), /is a directory/],
+    ["a file that is not there", () => ({ brokerCredentials: join(directory, "none") }), /Cannot read/],
+    ["a directory", () => ({ brokerCredentials: directory }), /is a directory/],
     [
       "one that everybody may read",
       () => ({ brokerCredentials: file("open", seed, 0o644) }),

@@ -23,42 +23,42 @@ export class DirectoryStore implements WitnessStore {
   constructor(private readonly directory: string) {}
 
   create(name: string, signal: AbortSignal): Promise<boolean> {
-    const folder = join(this.directory, name);
+    const directory = join(this.directory, name);
     return this.#runExclusively(signal, async () => {
       if (await failsWith("ENOENT", stat(this.directory)))
         throw new Error(`the directory ${this.directory} doesn't exist. Is its share mounted?`);
-      if (await failsWith("EEXIST", mkdir(folder))) return false;
-      await this.#inheritPermissions(folder, 0o777);
-      await writeFile(join(folder, OPEN), "", { flag: "wx" });
-      await this.#inheritPermissions(join(folder, OPEN), 0o666);
-      await syncFileAndDirectory(folder, OPEN);
+      if (await failsWith("EEXIST", mkdir(directory))) return false;
+      await this.#inheritPermissions(directory, 0o777);
+      await writeFile(join(directory, OPEN), "", { flag: "wx" });
+      await this.#inheritPermissions(join(directory, OPEN), 0o666);
+      await syncFileAndDirectory(directory, OPEN);
       await syncDirectoryAsync(this.directory);
       return true;
     });
   }
 
   read(name: string, signal: AbortSignal): Promise<StoredObject> {
-    const folder = join(this.directory, name);
+    const directory = join(this.directory, name);
     return this.#runExclusively(signal, async () => {
-      const listing = readdir(folder);
+      const listing = readdir(directory);
       if (await failsWith("ENOENT", listing)) return { kind: "missing" };
       const files = await listing;
       const claims = files.filter((file) => CLAIMED.test(file));
       if (claims.length === 0 && files.includes(OPEN)) return { kind: "open", version: OPEN };
       if (claims.length !== 1) return { kind: "missing" };
       // The member that has renamed the file may have died before its own sync.
-      await syncFileAndDirectory(folder, claims[0]!);
+      await syncFileAndDirectory(directory, claims[0]!);
       const half = claims[0]!.split("-").slice(1).map(parseHexId);
-      return { kind: "claimed", half, claimedAt: Math.round((await stat(join(folder, claims[0]!))).ctimeMs) };
+      return { kind: "claimed", half, claimedAt: Math.round((await stat(join(directory, claims[0]!))).ctimeMs) };
     });
   }
 
   swap(name: string, version: string, half: readonly bigint[], signal: AbortSignal): Promise<boolean> {
-    const folder = join(this.directory, name);
+    const directory = join(this.directory, name);
     const claimed = [`${WITNESS_FORMAT}.claimed`, ...half.map(hexId)].join("-");
     return this.#runExclusively(signal, async () => {
-      if (await failsWith("ENOENT", rename(join(folder, version), join(folder, claimed)))) return false;
-      await syncFileAndDirectory(folder, claimed);
+      if (await failsWith("ENOENT", rename(join(directory, version), join(directory, claimed)))) return false;
+      await syncFileAndDirectory(directory, claimed);
       return true;
     });
   }
@@ -83,13 +83,13 @@ export class DirectoryStore implements WitnessStore {
   }
 
   writeNote(name: string, member: bigint, text: string, signal: AbortSignal): Promise<void> {
-    const folder = join(this.directory, name);
-    const temporaryPath = join(folder, `${noteFileName(member)}.new`);
+    const directory = join(this.directory, name);
+    const temporaryPath = join(directory, `${noteFileName(member)}.new`);
     const write = async (): Promise<void> => {
       await writeFile(temporaryPath, text, { flush: true });
       await this.#inheritPermissions(temporaryPath, 0o666);
-      await rename(temporaryPath, join(folder, noteFileName(member)));
-      await syncFileAndDirectory(folder, noteFileName(member));
+      await rename(temporaryPath, join(directory, noteFileName(member)));
+      await syncFileAndDirectory(directory, noteFileName(member));
     };
     return this.#runExclusively(signal, async () => void (await failsWith("ENOENT", write())));
   }
@@ -147,9 +147,9 @@ function noteFileName(member: bigint): string {
   return `note-${hexId(member)}.json`;
 }
 
-async function syncFileAndDirectory(folder: string, file: string): Promise<void> {
-  await syncRenamedFile(join(folder, file));
-  await syncDirectoryAsync(folder);
+async function syncFileAndDirectory(directory: string, file: string): Promise<void> {
+  await syncRenamedFile(join(directory, file));
+  await syncDirectoryAsync(directory);
 }
 
 /**

@@ -5,11 +5,11 @@ import { VirtualTime } from "@quorate/base";
 import { BackupKey } from "@quorate/backup";
 import { followKeyFile } from "./renewed-key";
 
-const folder = mkdtempSync(join(tmpdir(), "quorate-key-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), "quorate-key-"));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 it("a replaced encryption key counts only when it is whole and has stopped changing", async () => {
-  const path = join(folder, "key");
+  const path = join(directory, "key");
   const [use, warn] = [jest.fn(), jest.fn()];
   using file = followKeyFile(path, new BackupKey(Buffer.alloc(32)), use, { warn }, new VirtualTime());
   await file.check(); // it is missing

@@ -6,7 +6,7 @@ export { checkClocks } from "./check/clocks";
 export { runChecks } from "./check/run-checks";
 export { SHIPPED_VERSIONS, oldProgramAdvice } from "./check/versions";
 export { fenceOffEtcd } from "./folder/etcd-fence";
-export { defaultFolders, localCredentials, memberLogin, type MemberUser } from "./folder/member-login";
+export { defaultDirectories, localCredentials, memberLogin, type MemberUser } from "./folder/member-login";
 export { brokerNameOf } from "./joining/broker-names";
 export { checkFounders } from "./options/founder-check";
 export { goBoolean, goDurationMs } from "./options/go-values";

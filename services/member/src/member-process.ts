@@ -79,7 +79,7 @@ export class MemberProcess {
 
   /** Keeps etcd from using the data directory, and marks etcd's files. Runs before the member accepts writes. A failure is only logged, so that a member can start on a full disk. */
   #guardAgainstEtcd(): void {
-    const folder = givenDirectory(this.options);
+    const directory = givenDirectory(this.options);
     const attempt = (what: string, work: () => void): void => {
       try {
         work();
@@ -87,9 +87,9 @@ export class MemberProcess {
         this.#logger.warn(`cannot ${what}. The next start tries again`, { error: explained(asError(error)) });
       }
     };
-    attempt("keep etcd from starting in the data directory", () => fenceOffEtcd(folder));
-    attempt("note which restore the data directory has", () => markRestore(folder, this.options.walDir));
-    attempt("mark the database of etcd as out of date", () => markStaleDatabase(folder));
+    attempt("keep etcd from starting in the data directory", () => fenceOffEtcd(directory));
+    attempt("note which restore the data directory has", () => markRestore(directory, this.options.walDir));
+    attempt("mark the database of etcd as out of date", () => markStaleDatabase(directory));
   }
 
   #createNode(run: Run): NodeProcess {

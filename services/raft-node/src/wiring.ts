@@ -165,7 +165,7 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
   }
   const data = await openData(options, stack, {
     ...environment,
-    threadFolder: join(__dirname, "threads"),
+    threadDirectory: join(__dirname, "threads"),
     report: (message) => lateBound.node?.reports.tell(message),
     meters,
   });
@@ -234,12 +234,12 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
     ),
   );
   const sources = stack.use(
-    new SourcesFile({ ...options, folder: environment.host.givenDir }, s3FilesIn(process.env), systemClock),
+    new SourcesFile({ ...options, directory: environment.host.givenDir }, s3FilesIn(process.env), systemClock),
   );
   const voters = (): number | undefined =>
     precedesRecovery(lineage, node.membership) ? undefined : node.members().filter(hasVote).length;
   const expectedVoters = stack.use(
-    new ExpectedVoters({ ...lineage, folder: environment.host.givenDir }, { clock: systemClock, voters }),
+    new ExpectedVoters({ ...lineage, directory: environment.host.givenDir }, { clock: systemClock, voters }),
   );
   const metrics = new MetricRegistry();
   const waits = waitHistograms();

@@ -8,7 +8,7 @@ import { eventually } from "../../harness/eventually";
 import { KeptProcess } from "../../harness/supervised-process";
 import { freePorts } from "../../harness/ports";
 import { QuorateCluster } from "../../harness/quorate-cluster";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { untilWritable } from "../../harness/until-writable";
 
 const PROGRAM = "haproxy";
@@ -40,9 +40,9 @@ ${gateways.map((address, at) => `  server g${at} ${address} proto h2 check check
   "HAProxy spreads calls over the gateways, brings watches and large answers, and does without a gateway that is killed",
   async () => {
     await using cluster = await QuorateCluster.start({ members: 3, gateways: 2 });
-    await using folder = await temporaryFolder(PROGRAM);
+    await using directory = await temporaryDirectory(PROGRAM);
     const [port = 0] = await freePorts(1);
-    const path = join(folder.path, "haproxy.cfg");
+    const path = join(directory.path, "haproxy.cfg");
     await writeFile(
       path,
       configuration(
@@ -52,7 +52,7 @@ ${gateways.map((address, at) => `  server g${at} ${address} proto h2 check check
     );
     const proxy = new KeptProcess({
       command: [PROGRAM, "-f", path],
-      logPath: join(folder.path, "log"),
+      logPath: join(directory.path, "log"),
     });
     const client = new EtcdClient({ address: `127.0.0.1:${port}` });
     const put = (key: string, value = Buffer.alloc(1000, key)): Promise<unknown> =>

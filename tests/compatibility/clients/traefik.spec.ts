@@ -7,7 +7,7 @@ import { HttpCaller } from "../../harness/http-caller";
 import { KeptProcess } from "../../harness/supervised-process";
 import { freePorts } from "../../harness/ports";
 import { QuorateCluster } from "../../harness/quorate-cluster";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 const PROGRAM = "traefik";
 const withinMs = 20_000;
@@ -19,7 +19,7 @@ if (!isInstalled) console.warn(`Skipped: ${PROGRAM} is not installed.`);
   "Traefik follows its routes while each member is killed once",
   async () => {
     await using cluster = await QuorateCluster.start({ members: 3 });
-    await using folder = await temporaryFolder(PROGRAM);
+    await using directory = await temporaryDirectory(PROGRAM);
     const client = new EtcdClient({ address: cluster.address() });
     const put = async (path: string, value: string): Promise<void> => {
       await client.put({ key: Buffer.from(`traefik/http/${path}`), value: Buffer.from(value) });
@@ -35,7 +35,7 @@ if (!isInstalled) console.warn(`Skipped: ${PROGRAM} is not installed.`);
         ...["--api.insecure=true", `--entrypoints.web.address=127.0.0.1:${web}`],
         `--entrypoints.traefik.address=127.0.0.1:${api}`,
       ],
-      logPath: join(folder.path, "log"),
+      logPath: join(directory.path, "log"),
     });
     try {
       proxy.start();

@@ -13,7 +13,7 @@ import { etcdProgram } from "../../harness/etcd-server";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { certificateShownTo, openConnection, type Protocol } from "../../harness/tls-probe";
 import { ANY_KEY, OUTGOING, speaksTo, type ClientPaths } from "./certificates/outgoing";
 import {
@@ -37,7 +37,7 @@ const WAIT = { withinMs: 60_000, everyMs: 100 };
 // certificate is shown to all listeners as a client's, and to all outgoing connections as a server's.
 whereEtcdIsInstalled("certificates", () => {
   const regular = textsOf(SETUPS["a root CA"]!);
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let cluster: MemberCluster;
   let etcd: ChildProcess;
   let pages: PageServer;
@@ -48,9 +48,9 @@ whereEtcdIsInstalled("certificates", () => {
   /** Each call makes new files. The clients of all earlier rows watch theirs, and would all read them again at once. */
   function written(name: string, texts: FileTexts): ClientPaths {
     filesWritten += 1;
-    const at = (kind: string): string => join(folder.path, `${name}-${filesWritten}.${kind}`);
+    const at = (kind: string): string => join(directory.path, `${name}-${filesWritten}.${kind}`);
     for (const kind of ["cert", "key", "ca"] as const) writeFileSync(at(kind), texts[kind], { mode: 0o600 });
-    return { cert: at("cert"), key: at("key"), ca: at("ca"), crl: join(folder.path, "crl") };
+    return { cert: at("cert"), key: at("key"), ca: at("ca"), crl: join(directory.path, "crl") };
   }
 
   function servePages({ cert, key, ca, crl }: ClientPaths): Promise<PageServer> {
@@ -87,7 +87,7 @@ whereEtcdIsInstalled("certificates", () => {
 
   beforeAll(async () => {
     resolveToLoopback();
-    folder = await temporaryFolder("certificates");
+    directory = await temporaryDirectory("certificates");
     const trusted = new Set(Object.values(SETUPS).flatMap((setup) => setup.trusted));
     const files = written("server", { ...regular, ca: [...trusted].map(({ pem }) => pem).join("") });
     writeFileSync(files.crl, revocations());
@@ -106,7 +106,7 @@ whereEtcdIsInstalled("certificates", () => {
       [
         ...[
           "--data-dir",
-          join(folder.path, "etcd"),
+          join(directory.path, "etcd"),
           "--listen-client-urls",
           url,
           "--advertise-client-urls",
@@ -145,7 +145,7 @@ whereEtcdIsInstalled("certificates", () => {
   afterAll(async () => {
     jest.restoreAllMocks();
     await Promise.all([killAndWait(etcd), cluster[Symbol.asyncDispose](), pages[Symbol.asyncDispose]()]);
-    await folder[Symbol.asyncDispose]();
+    await directory[Symbol.asyncDispose]();
   });
 
   describe.each(Object.entries(SETUPS))("%s", (_name, setup) => {
@@ -227,7 +227,7 @@ whereEtcdIsInstalled("certificates", () => {
         Promise.all(waiting.map((listener) => openConnection(textsOf({ shown, trusted: [ROOT] }), listener))),
       ),
     );
-    writeFileSync(join(folder.path, "crl"), revocations(chains[0][0], chains[1][1]));
+    writeFileSync(join(directory.path, "crl"), revocations(chains[0][0], chains[1][1]));
     await eventually("the connections to end", WAIT, () =>
       [...revoked, ...ofRevokedCa].every(({ destroyed }) => destroyed),
     );

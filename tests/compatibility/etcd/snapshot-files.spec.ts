@@ -6,7 +6,7 @@ import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { EtcdServer } from "../../harness/etcd-server";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { whereEtcdIsInstalled } from "./etcd-installed";
 
 const KEYS = 10_000;
@@ -110,8 +110,8 @@ function importInto(cluster: QuorateCluster, file: string, ...flags: readonly st
 
 whereEtcdIsInstalled("snapshot files", () => {
   it("of a real etcd are imported with equal keys, values and leases", async () => {
-    await using folder = await temporaryFolder("import");
-    const file = join(folder.path, "etcd.db");
+    await using directory = await temporaryDirectory("import");
+    const file = join(directory.path, "etcd.db");
     await using etcd = await EtcdServer.start(1);
     const source = new EtcdClient({ address: etcd.address });
     await load(source);
@@ -134,8 +134,8 @@ whereEtcdIsInstalled("snapshot files", () => {
   }, 180_000);
 
   it("made during writes restore an etcd with equal keys, revisions and leases", async () => {
-    await using folder = await temporaryFolder("snapshot");
-    const file = join(folder.path, "quorate.db");
+    await using directory = await temporaryDirectory("snapshot");
+    const file = join(directory.path, "quorate.db");
     await using quorate = await QuorateCluster.start({ members: 3 });
     const source = new EtcdClient({ address: quorate.address() });
     const compacted = await load(source);

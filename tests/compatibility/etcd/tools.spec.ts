@@ -7,7 +7,7 @@ import { run, succeed } from "../../harness/child-process";
 import { EtcdServer } from "../../harness/etcd-server";
 import { freePorts } from "../../harness/ports";
 import { repositoryRoot } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { TOOL_SCRIPTS } from "./tool-scripts";
 
 // Goal: scripts can't tell our etcdctl and etcdutl from those of etcd 3.5. Method: each pair of tools gets an etcd of its own. The two
@@ -28,7 +28,7 @@ type Shell = (script: string) => Promise<string>;
     programOf: (name: string) => string,
     [own, spare]: readonly string[],
   ): Promise<Shell> {
-    const { path } = owned.use(await temporaryFolder("tools"));
+    const { path } = owned.use(await temporaryDirectory("tools"));
     mkdirSync(join(path, "bin"));
     for (const name of TOOLS) symlinkSync(programOf(name), join(path, "bin", name));
     const flags = [

@@ -65,10 +65,10 @@ export function limitNamed(name: string): number {
 }
 
 function allNumbers(): readonly ProductLimit[] {
-  found ??= [...PASSED, ...SERVICES].flatMap((folder) =>
-    readdirSync(join(repositoryRoot, folder), { recursive: true, encoding: "utf8" })
+  found ??= [...PASSED, ...SERVICES].flatMap((directory) =>
+    readdirSync(join(repositoryRoot, directory), { recursive: true, encoding: "utf8" })
       .filter((name) => name.endsWith(".ts") && !NOT_THE_PRODUCT.test(name))
-      .flatMap((name) => limitsIn(`${folder}/${name}`)),
+      .flatMap((name) => limitsIn(`${directory}/${name}`)),
   );
   return found;
 }

@@ -1,6 +1,6 @@
 import { run as runProgram } from "../../harness/child-process";
 import { nodeExecutable } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { checkRun } from "./check-run";
 import { historyLines, HistoryFormatError, keepHistory, parseHistory } from "./history-file";
 import { get, log, put, unknown, version } from "./operation-builders";
@@ -43,8 +43,8 @@ describe("a history file", () => {
   });
 
   it("is written together with the command that checks it again", async () => {
-    await using folder = await temporaryFolder("histories");
-    process.env["QUORATE_HISTORIES"] = folder.path;
+    await using directory = await temporaryDirectory("histories");
+    process.env["QUORATE_HISTORIES"] = directory.path;
     try {
       const broken = { ...run, operations: [put(1, [0, 1], "a", "1", 2)], logs: [log("a=2")] };
       const programs = [keepHistory(run), keepHistory(broken)].map((command) => command.split(" "));

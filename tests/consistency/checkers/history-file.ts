@@ -72,10 +72,10 @@ export function readHistory(path: string): RecordedRun {
  * @returns The command that checks it again.
  */
 export function keepHistory(run: RecordedRun): string {
-  const folder = process.env["QUORATE_HISTORIES"] ?? join(tmpdir(), "quorate-histories");
-  mkdirSync(folder, { recursive: true });
+  const directory = process.env["QUORATE_HISTORIES"] ?? join(tmpdir(), "quorate-histories");
+  mkdirSync(directory, { recursive: true });
   const name = `${run.title.replaceAll(/[^a-z0-9]+/gi, "-")}-${randomUUID().slice(0, 8)}.jsonl`;
-  const path = join(folder, name);
+  const path = join(directory, name);
   writeFileSync(path, historyLines(run));
   return `node tests/dist/consistency/checkers/check-history.js ${path}`;
 }

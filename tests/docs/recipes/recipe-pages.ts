@@ -13,19 +13,19 @@ export interface RecipeLanguage {
 
 const PAGES = "docs/tasks/clients/recipes";
 
-/** Writes all programs of `docs/tasks/clients/recipes/<page>.md` to `folder`, as they stand there except for the address of the broker. */
-function writePrograms(page: string, folder: string, brokerUrl: string): void {
-  mkdirSync(folder);
+/** Writes all programs of `docs/tasks/clients/recipes/<page>.md` to `directory`, as they stand there except for the address of the broker. */
+function writePrograms(page: string, directory: string, brokerUrl: string): void {
+  mkdirSync(directory);
   const text = readFileSync(join(repositoryRoot, PAGES, `${page}.md`), "utf8");
   for (const [, program = ""] of text.matchAll(/^```(?:ts|python)\n(.*?)^```$/gms)) {
     const name = /^(?:#|\/\/) (\S+)\n/.exec(program)?.[1];
     if (name === undefined) throw new Error(`A program in ${page}.md doesn't begin with its file name`);
-    writeFileSync(join(folder, name), program.replaceAll("nats://127.0.0.1:4222", brokerUrl));
+    writeFileSync(join(directory, name), program.replaceAll("nats://127.0.0.1:4222", brokerUrl));
   }
 }
 
-export function typescript(folder: string, brokerUrl: string): RecipeLanguage {
-  const programs = join(folder, "typescript");
+export function typescript(directory: string, brokerUrl: string): RecipeLanguage {
+  const programs = join(directory, "typescript");
   writePrograms("typescript", programs, brokerUrl);
   symlinkSync(join(repositoryRoot, "node_modules"), join(programs, "node_modules"));
   return {
@@ -36,11 +36,11 @@ export function typescript(folder: string, brokerUrl: string): RecipeLanguage {
 }
 
 /** `undefined` without a Python. Where nats-py is missing, a stand-in with the same calls takes its place. */
-export function python(folder: string, brokerUrl: string): RecipeLanguage | undefined {
+export function python(directory: string, brokerUrl: string): RecipeLanguage | undefined {
   const succeeds = (code: string): boolean =>
     spawnSync("python3", ["-c", code], { stdio: "ignore" }).status === 0;
   if (!succeeds("import sys; assert sys.version_info >= (3, 9)")) return undefined;
-  const programs = join(folder, "python");
+  const programs = join(directory, "python");
   writePrograms("python", programs, brokerUrl);
   const standIn: Record<string, string> = succeeds("import nats")
     ? {}

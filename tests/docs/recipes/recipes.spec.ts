@@ -3,7 +3,7 @@ import { ClaimLostError, prefix, QuorateClient } from "@quorate/client";
 import { run } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { QuorateCluster } from "../../harness/quorate-cluster";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { python, typescript, type RecipeLanguage } from "./recipe-pages";
 import { RecipeProgram } from "./recipe-program";
 
@@ -20,16 +20,16 @@ describe("the recipes", () => {
   const programs: RecipeProgram[] = [];
 
   beforeAll(async () => {
-    const folder = await temporaryFolder("recipes");
-    cluster = await QuorateCluster.start({ members: 3, folder });
+    const directory = await temporaryDirectory("recipes");
+    cluster = await QuorateCluster.start({ members: 3, directory });
     client = await QuorateClient.connect({
       servers: cluster.brokerUrl,
       cluster: cluster.name,
       timeoutMs: 20_000,
     });
-    const withPython = python(folder.path, cluster.brokerUrl);
+    const withPython = python(directory.path, cluster.brokerUrl);
     if (withPython === undefined) console.warn("Skipped: the recipes in Python need Python 3.9 or newer.");
-    languages = [typescript(folder.path, cluster.brokerUrl), ...(withPython ? [withPython] : [])];
+    languages = [typescript(directory.path, cluster.brokerUrl), ...(withPython ? [withPython] : [])];
   }, 60_000);
 
   afterAll(async () => {

@@ -38,8 +38,8 @@ export class Profile {
   /** The number of batches of spans that the collector has received. */
   traceBatches = 0;
 
-  constructor(private readonly folder: string) {
-    this.certificates = new IssuedCertificates(folder);
+  constructor(private readonly directory: string) {
+    this.certificates = new IssuedCertificates(directory);
     for (const name of ["backups", "witness", "secrets"]) mkdirSync(this.path(name));
     writeFileSync(this.backupKey, randomBytes(32).toString("hex"), { mode: 0o600 });
   }
@@ -54,7 +54,7 @@ export class Profile {
   }
 
   path(...names: readonly string[]): string {
-    return join(this.folder, ...names);
+    return join(this.directory, ...names);
   }
 
   async setUp(machines: readonly Machine[]): Promise<void> {
@@ -102,7 +102,7 @@ export class Profile {
     return [
       `--target=${this.path("backups")}`,
       `--encryption-key-file=${this.backupKey}`,
-      `--scratch-directory=${this.folder}`,
+      `--scratch-directory=${this.directory}`,
       ...CONTINUOUS_BACKUPS,
       "--verify-schedule=@every 1m",
     ];

@@ -6,7 +6,7 @@ import { HttpCaller } from "../../harness/http-caller";
 import { MemberCluster } from "../../harness/member-cluster";
 import { NatsCaller } from "../../harness/nats-caller";
 import { processTree } from "../../harness/process-tree";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
 const WITHIN = { withinMs: 60_000 };
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
@@ -24,15 +24,15 @@ const PLANTED = {
 // Goal: passwords, tokens and values don't leak. Method: a member does a bit of everything with texts that are easy to find, and
 // everything that it shows to others is searched for them.
 describe("a member with users", () => {
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let collector: TraceCollector;
   let members: MemberCluster;
   const secrets = new Set(Object.values(PLANTED));
 
   beforeAll(async () => {
-    folder = await temporaryFolder("secrets");
+    directory = await temporaryDirectory("secrets");
     collector = await TraceCollector.start();
-    const keyFile = join(folder.path, "key");
+    const keyFile = join(directory.path, "key");
     writeFileSync(keyFile, PLANTED.signingKey);
     members = await MemberCluster.plan({
       members: 1,
@@ -43,7 +43,7 @@ describe("a member with users", () => {
       environment: {
         OTEL_EXPORTER_OTLP_ENDPOINT: collector.url,
         OTEL_BSP_SCHEDULE_DELAY: "100",
-        NODE_OPTIONS: `--report-on-signal --report-directory=${folder.path}`,
+        NODE_OPTIONS: `--report-on-signal --report-directory=${directory.path}`,
       },
     });
     members.start("m1");
@@ -53,7 +53,7 @@ describe("a member with users", () => {
   afterAll(async () => {
     await members?.[Symbol.asyncDispose]();
     await collector?.[Symbol.asyncDispose]();
-    await folder?.[Symbol.asyncDispose]();
+    await directory?.[Symbol.asyncDispose]();
   });
 
   /** Uses users, keys and leases, rightly and wrongly. @returns The texts of all errors. */
@@ -112,8 +112,8 @@ describe("a member with users", () => {
   async function crashReport(): Promise<string> {
     members.signal("m1", "SIGUSR2");
     return eventually("a report", WITHIN, () => {
-      const file = readdirSync(folder.path).find((name) => name.startsWith("report."));
-      const text = file === undefined ? "" : readFileSync(join(folder.path, file), "utf8");
+      const file = readdirSync(directory.path).find((name) => name.startsWith("report."));
+      const text = file === undefined ? "" : readFileSync(join(directory.path, file), "utf8");
       return text.trimEnd().endsWith("}") && text;
     });
   }

@@ -5,7 +5,7 @@ import { eventually } from "../../harness/eventually";
 import { HttpCaller, type HttpResponse } from "../../harness/http-caller";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
 const WITHIN = { withinMs: 60_000 };
 const COPY_TTL_MS = 3000;
@@ -81,14 +81,14 @@ describe("passwords and tokens", () => {
   }, 60_000);
 
   describe("in a restored copy with the same name, of which two of three members run", () => {
-    let folder: TemporaryFolder;
+    let directory: TemporaryDirectory;
     let copy: MemberCluster;
     let addresses: readonly [string, string];
 
     beforeAll(async () => {
-      folder = await temporaryFolder("tokens");
+      directory = await temporaryDirectory("tokens");
       copy = await MemberCluster.plan({ members: 3, flags: ["--auth-token-ttl", `${COPY_TTL_MS / 1000}`] });
-      const target = join(folder.path, "backups");
+      const target = join(directory.path, "backups");
       const { dataDir } = members.planOf("m1");
       expect(await quorate("backup", "now", "--target", target, "--data-dir", dataDir)).toMatchObject({
         exitCode: 0,
@@ -113,7 +113,7 @@ describe("passwords and tokens", () => {
 
     afterAll(async () => {
       await copy?.[Symbol.asyncDispose]();
-      await folder?.[Symbol.asyncDispose]();
+      await directory?.[Symbol.asyncDispose]();
     });
 
     it("the members agree on a new key, and tokens hold only in their own cluster", async () => {

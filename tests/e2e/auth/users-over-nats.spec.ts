@@ -10,7 +10,7 @@ import { GuardedCluster } from "../../harness/guarded-cluster";
 import type { JsonWatch } from "../../harness/json-watch";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { untilWritable } from "../../harness/until-writable";
 
 const WITHIN = { withinMs: 20_000 };
@@ -53,20 +53,20 @@ async function memberWithBroker(flags: readonly string[] = []): Promise<Omit<Pla
 }
 
 async function memberWithSecrets(): Promise<Place> {
-  const folder = await temporaryFolder("applications");
-  const args = ["broker-config", "--cluster", "any", "--out", folder.path, "--clients", "app"];
+  const directory = await temporaryDirectory("applications");
+  const args = ["broker-config", "--cluster", "any", "--out", directory.path, "--clients", "app"];
   const { exitCode, stderr } = await run(nodeExecutable, [serviceMain("quorate"), ...args], {
     timeoutMs: START_MS,
   });
   if (exitCode !== 0) throw new Error(`quorate broker-config failed: ${stderr}`);
-  const secrets = join(folder.path, "credentials");
+  const secrets = join(directory.path, "credentials");
   const place = await memberWithBroker(["--nats-clients", secrets]);
   return {
     ...place,
     brokerCredentials: join(secrets, "client-app.nkey"),
     [Symbol.asyncDispose]: async () => {
       await place[Symbol.asyncDispose]();
-      await folder[Symbol.asyncDispose]();
+      await directory[Symbol.asyncDispose]();
     },
   };
 }
@@ -264,8 +264,8 @@ describe.each([
 
 describe("users over NATS with JSON Web Tokens", () => {
   it("don't lose a watch when other users change, although that ends their tokens", async () => {
-    await using folder = await temporaryFolder("jwt");
-    const key = join(folder.path, "key");
+    await using directory = await temporaryDirectory("jwt");
+    const key = join(directory.path, "key");
     writeFileSync(key, "known to all members");
     await using place = await memberWithBroker(["--auth-token", `jwt,sign-method=HS256,priv-key=${key}`]);
     const { cluster, brokerUrl: servers } = place;

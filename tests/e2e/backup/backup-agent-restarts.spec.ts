@@ -8,7 +8,7 @@ import { KeptProcess } from "../../harness/supervised-process";
 import { MemberCluster } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
 const WITHIN_MS = 60_000;
 /** An agent tries each of three brokers once a second. A restarted broker refuses its old credential. */
@@ -18,23 +18,23 @@ const REFUSALS_PER_SECOND_MAX = 3;
 // Each restarted broker has a new credential for it. The agent starts before the members, and before its target is usable.
 describe("a backup agent beside a member", () => {
   let members: MemberCluster;
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let agent: KeptProcess | undefined;
   let pages: HttpCaller;
 
   beforeAll(async () => {
     members = await MemberCluster.plan({ members: 3 });
-    folder = await temporaryFolder("agent-restarts");
+    directory = await temporaryDirectory("agent-restarts");
   }, WITHIN_MS);
 
   afterAll(async () => {
     await agent?.kill();
     await members?.[Symbol.asyncDispose]();
-    await folder?.[Symbol.asyncDispose]();
+    await directory?.[Symbol.asyncDispose]();
   }, 30_000);
 
-  const logPath = (): string => join(folder.path, "agent.log");
-  const target = (): string => join(folder.path, "store");
+  const logPath = (): string => join(directory.path, "agent.log");
+  const target = (): string => join(directory.path, "store");
   const countBackups = (): number => {
     try {
       return readdirSync(join(target(), members.name)).length;

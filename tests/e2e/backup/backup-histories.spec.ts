@@ -5,7 +5,7 @@ import { run } from "../../harness/child-process";
 import { EtcdClient } from "../../harness/etcd-client";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 jest.setTimeout(120_000);
 
@@ -25,7 +25,7 @@ describe("a target through the accidents of one member", () => {
 
   beforeAll(async () => {
     members = owned.use(await MemberCluster.plan({ members: 1 }));
-    const { path } = owned.use(await temporaryFolder("histories"));
+    const { path } = owned.use(await temporaryDirectory("histories"));
     pathOf = (...names) => join(path, ...names);
     ({ dataDir } = members.planOf("m1"));
   });
@@ -166,9 +166,9 @@ describe("a target through the accidents of one member", () => {
 // Goal: what a real member remembers over its restarts tells a lost target, and a rollback whose revisions are compacted.
 it("a member vouches for its backups, and for their target", async () => {
   await using members = await MemberCluster.plan({ members: 1 });
-  await using folder = await temporaryFolder("memory");
+  await using directory = await temporaryDirectory("memory");
   const { dataDir, address } = members.planOf("m1");
-  const [target, away, copy] = ["target", "away", "copy"].map((name) => join(folder.path, name)) as [
+  const [target, away, copy] = ["target", "away", "copy"].map((name) => join(directory.path, name)) as [
     string,
     string,
     string,

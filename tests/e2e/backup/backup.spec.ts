@@ -19,7 +19,7 @@ import { KeptProcess } from "../../harness/supervised-process";
 import { freePorts } from "../../harness/ports";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { LoadedCluster } from "../support/loaded-cluster";
 import type { AcknowledgedWrite } from "../support/write-load";
 
@@ -35,15 +35,15 @@ const CLOCKS_MS = 100;
 // cluster is lost, and a new one starts at a revision in the middle of the chain. Corrupt backups are refused.
 describe("backups of a cluster under load", () => {
   let scene: LoadedCluster;
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let store: string;
   let keyFile: string;
   let restored: QuorateCluster | undefined;
   const agents: KeptProcess[] = [];
 
   beforeAll(async () => {
-    folder = await temporaryFolder("backups");
-    store = join(folder.path, "store");
+    directory = await temporaryDirectory("backups");
+    store = join(directory.path, "store");
     keyFile = newKey("key");
     scene = await LoadedCluster.start({ members: 3, flags: ["--cluster", FORMER] }, withinMs);
   }, 60_000);
@@ -52,11 +52,11 @@ describe("backups of a cluster under load", () => {
     for (const agent of agents) await agent.kill();
     await restored?.[Symbol.asyncDispose]();
     await scene?.[Symbol.asyncDispose]();
-    await folder?.[Symbol.asyncDispose]();
+    await directory?.[Symbol.asyncDispose]();
   }, 60_000);
 
   function newKey(name: string): string {
-    const path = join(folder.path, name);
+    const path = join(directory.path, name);
     writeFileSync(path, randomBytes(32).toString("hex"), { mode: 0o600 });
     return path;
   }
@@ -74,7 +74,7 @@ describe("backups of a cluster under load", () => {
         ...["--incremental-schedule", schedule, "--verify-schedule", "*/5 * * * * *"],
         ...flags,
       ],
-      logPath: join(folder.path, `${name}.log`),
+      logPath: join(directory.path, `${name}.log`),
     });
     agent.start();
     agents.push(agent);
@@ -117,7 +117,7 @@ describe("backups of a cluster under load", () => {
       ...ofStore(),
       ...flags,
       "--data-dir",
-      join(folder.path, "then"),
+      join(directory.path, "then"),
     );
     const revision = Number(/^Restored revision (\d+) of/.exec(stdout)?.[1]);
     const at = time - performance.timeOrigin;
@@ -130,7 +130,7 @@ describe("backups of a cluster under load", () => {
     expect(Math.min(...after.map((write) => write.revision))).toBeGreaterThan(revision);
   }
 
-  const logOf = (name: string): string => readFileSync(join(folder.path, `${name}.log`), "utf8");
+  const logOf = (name: string): string => readFileSync(join(directory.path, `${name}.log`), "utf8");
 
   it("are made on request, with and without an agent", async () => {
     const cluster = ["--cluster", FORMER, ...scene.cluster.serviceFlags];
@@ -138,7 +138,7 @@ describe("backups of a cluster under load", () => {
     expect([nobody.exitCode, nobody.stderr]).toEqual([1, expect.stringMatching(/no backup agent is active/)]);
     await scene.client.put({ key: Buffer.from("asked"), value: Buffer.from("for") });
 
-    const other = join(folder.path, "other");
+    const other = join(directory.path, "other");
     const here = ["--target", other, "--encryption-key-file", keyFile];
     const first = await quorate("backup", "now", ...cluster, ...here);
     expect([first.exitCode, first.stdout]).toEqual([0, expect.stringMatching(/^Backed up: \S+-full-/)]);
@@ -164,13 +164,13 @@ describe("backups of a cluster under load", () => {
         ...[
           join(repositoryRoot, "node_modules/.bin/s3rver"),
           "-d",
-          join(folder.path, "s3"),
+          join(directory.path, "s3"),
           "-a",
           "127.0.0.1",
         ],
         ...["-p", `${port}`, "--configure-bucket", "backups"],
       ],
-      logPath: join(folder.path, "s3rver.log"),
+      logPath: join(directory.path, "s3rver.log"),
     });
     agents.push(server);
     server.start();
@@ -194,7 +194,7 @@ describe("backups of a cluster under load", () => {
       keyFile,
     );
     expect(made).toMatchObject({ exitCode: 0, stderr: "" });
-    const flags = ["--cluster-of", FORMER, "--layout", "dev", "--data-dir", join(folder.path, "from s3")];
+    const flags = ["--cluster-of", FORMER, "--layout", "dev", "--data-dir", join(directory.path, "from s3")];
     const restored = await quorate("restore", ...ofStore(place), ...flags);
     expect(restored).toMatchObject({ exitCode: 0, stderr: "" });
     await server.kill();
@@ -207,7 +207,7 @@ describe("backups of a cluster under load", () => {
   }, 60_000);
 
   it("are complete or absent, even if the agent is killed while it writes", async () => {
-    const target = join(folder.path, "interrupted");
+    const target = join(directory.path, "interrupted");
     for (let at = 0; at < 20; at += 1)
       await scene.client.put({ key: Buffer.from(`large/${at}`), value: randomBytes(100_000) });
     const slow = startAgent("slow", target, "* * * * * *", ["--bytes-per-second", "200000"]);
@@ -271,7 +271,7 @@ describe("backups of a cluster under load", () => {
     await scene.cluster[Symbol.asyncDispose]();
     await expectRestoredTo(backups.at(-1)!.marks.at(-1)!.time, load.acknowledged);
 
-    const target = await temporaryFolder("restored");
+    const target = await temporaryDirectory("restored");
     const flags = [
       "--cluster-of",
       FORMER,
@@ -285,7 +285,7 @@ describe("backups of a cluster under load", () => {
       ...["restore", ...ofStore(), ...flags, "--data-dir", join(target.path, "data")],
     );
     expect([exitCode, stderr]).toEqual([0, ""]);
-    restored = await QuorateCluster.start({ members: 3, folder: target, keepData: true });
+    restored = await QuorateCluster.start({ members: 3, directory: target, keepData: true });
     const client = new EtcdClient({ address: restored.address() });
     try {
       expect((await client.call(etcdMethods.hashKv, { revision })).hash).toBe(hash);
@@ -323,13 +323,13 @@ describe("backups of a cluster under load", () => {
   ])(
     "are refused when one is %s",
     async (what, text, damage) => {
-      const copy = join(folder.path, `store ${what}`);
+      const copy = join(directory.path, `store ${what}`);
       await run("cp", ["-r", store, copy], { timeoutMs: 10_000 });
       const ids = readdirSync(join(copy, FORMER)).toSorted();
       const [key = keyFile] = damage((at) => join(copy, FORMER, ids[at]!, "data"));
       const verified = await quorate("backup", "verify", "--all", "--cluster", FORMER, ...ofStore(copy, key));
       expect([verified.exitCode, verified.stderr]).toEqual([1, expect.stringMatching(text)]);
-      const target = join(folder.path, `data ${what}`);
+      const target = join(directory.path, `data ${what}`);
       const flags = ["--cluster-of", FORMER, "--layout", "dev", "--data-dir", target];
       const { exitCode, stderr } = await quorate("restore", ...ofStore(copy, key), ...flags);
       expect([exitCode, stderr]).toEqual([1, expect.stringMatching(text)]);

@@ -10,7 +10,7 @@ import { eventually } from "../../harness/eventually";
 import { KeptProcess } from "../../harness/supervised-process";
 import { MemberCluster, SMALL_BALLAST } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
 const WAIT = { withinMs: 60_000, everyMs: 100 };
 const quorate = (...args: string[]) =>
@@ -18,11 +18,11 @@ const quorate = (...args: string[]) =>
 
 // Goal: a real member, agent and commands, in a store that is too large for a hash in each backup.
 describe("a continuous backup", () => {
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let members: MemberCluster;
   let client: QuorateClient;
   let agent: KeptProcess;
-  const path = (name: string): string => join(folder.path, name);
+  const path = (name: string): string => join(directory.path, name);
   const dataDir = (): string => members.planOf("m1").dataDir;
   const undelete = (...args: string[]) => quorate("undelete", ...args, "--data-dir", dataDir());
   const values = async (start: string) =>
@@ -82,7 +82,7 @@ describe("a continuous backup", () => {
     eventually(`${text} in the log`, WAIT, () => text.test(readFileSync(path(`${target}.log`), "utf8")));
 
   beforeAll(async () => {
-    folder = await temporaryFolder("continuous");
+    directory = await temporaryDirectory("continuous");
     members = await MemberCluster.plan({ members: 1, flags: SMALL_BALLAST });
     members.startFounders();
     await members.leader();
@@ -96,7 +96,7 @@ describe("a continuous backup", () => {
     await agent?.kill();
     await client?.close();
     await members?.[Symbol.asyncDispose]();
-    await folder?.[Symbol.asyncDispose]();
+    await directory?.[Symbol.asyncDispose]();
   }, 60_000);
 
   it("undoes deletions and overwrites from the history, and leaves alone what has changed since the plan", async () => {

@@ -4,7 +4,7 @@ import { run, type Finished } from "../../harness/child-process";
 import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { WriteLoad } from "../support/write-load";
 
 const KEYS = 2000;
@@ -44,8 +44,8 @@ async function contentsOf(client: EtcdClient, revision = 0): Promise<string[]> {
 
 describe("export and import", () => {
   it("copy the keys and leases of one revision into another cluster during writes", async () => {
-    await using folder = await temporaryFolder("export");
-    const file = join(folder.path, "keys.jsonl");
+    await using directory = await temporaryDirectory("export");
+    const file = join(directory.path, "keys.jsonl");
     const [source, target] = await Promise.all([
       QuorateCluster.start({ members: 1 }),
       QuorateCluster.start({ members: 1 }),
@@ -68,7 +68,7 @@ describe("export and import", () => {
     const again = ["export", "--output", file, "--force", "--rev", String(revision)];
     expect(await quorate(source, ...again)).toMatchObject({ exitCode: 0 });
 
-    const damaged = join(folder.path, "damaged.jsonl");
+    const damaged = join(directory.path, "damaged.jsonl");
     await writeFile(damaged, text.slice(0, text.lastIndexOf("\n", text.length - 2) + 1));
     await to!.deleteRange(EVERYTHING);
     expect(await quorate(target, "import", damaged)).toMatchObject({
@@ -98,11 +98,11 @@ describe("export and import", () => {
   }, 120_000);
 
   it("refuse a value that is too large, before anything is written", async () => {
-    await using folder = await temporaryFolder("import");
+    await using directory = await temporaryDirectory("import");
     await using cluster = await QuorateCluster.start({ members: 1 });
     const client = new EtcdClient({ address: cluster.address() });
     await client.deleteRange(EVERYTHING);
-    const file = join(folder.path, "keys.jsonl");
+    const file = join(directory.path, "keys.jsonl");
     const small = Array.from({ length: 300 }, (_, at) => ({ key: `a${at}`, value: "v" }));
     for (const bytes of [1_600_000, 9_000_000]) {
       const lines = [...small, { key: "large", value: "v".repeat(bytes) }].map((line) =>

@@ -10,7 +10,7 @@ import { KeptProcess } from "../../harness/supervised-process";
 import { MemberCluster } from "../../harness/member-cluster";
 import { MINIO, S3_CREDENTIALS, startObjectStorage } from "../../harness/object-storage";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 const WITHIN_MS = 60_000;
 /** Far below the time for which an agent waits for a server that hangs. */
@@ -35,7 +35,7 @@ describe("a backup agent whose object storage is in trouble", () => {
   whereMinioIs(
     "makes whole backups, ends in seconds, and leaves enough to restore the cluster",
     async () => {
-      await using folder = await temporaryFolder("object-storage");
+      await using directory = await temporaryDirectory("object-storage");
       await using storage = await startObjectStorage(MINIO);
       await using proxy = await startTroubledProxy(storage.endpoint, TROUBLES);
       await using members = await MemberCluster.plan({ members: 1 });
@@ -57,7 +57,7 @@ describe("a backup agent whose object storage is in trouble", () => {
           ],
           ...["--incremental-schedule", "@every 1s", "--unencrypted"],
         ],
-        logPath: join(folder.path, "agent.log"),
+        logPath: join(directory.path, "agent.log"),
         environment: S3_CREDENTIALS,
       });
       await using _agent = { [Symbol.asyncDispose]: () => agent.kill() };

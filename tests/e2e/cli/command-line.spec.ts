@@ -12,7 +12,7 @@ import { freePorts } from "../../harness/ports";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
 import { inTerminal, Running } from "../../harness/running-command";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
 const WITHIN_MS = 20_000;
 
@@ -28,10 +28,10 @@ function isRunning(pid: string): boolean {
 describe("the command line on a cluster", () => {
   let cluster: QuorateCluster;
   let client: QuorateClient;
-  let backups: TemporaryFolder;
+  let backups: TemporaryDirectory;
 
   beforeAll(async () => {
-    backups = await temporaryFolder("dev-backups");
+    backups = await temporaryDirectory("dev-backups");
     const flags = ["--backup-target", backups.path, "--backup-schedule", "off"];
     cluster = await QuorateCluster.start({ members: 1, flags });
     client = await QuorateClient.connect({ servers: cluster.brokerUrl, cluster: cluster.name });
@@ -342,10 +342,10 @@ describe("the command line on a cluster", () => {
 describe("the command behind a link", () => {
   // npm links the program for `npx quorate`.
   it("runs a cluster of the programs beside it", async () => {
-    await using folder = await temporaryFolder("linked");
+    await using directory = await temporaryDirectory("linked");
     const [clientPort, brokerPort] = await freePorts(2);
     const dev = (...words: string[]) =>
-      run(join(repositoryRoot, "node_modules/.bin/quorate"), ["dev", ...words, "--data-dir", folder.path], {
+      run(join(repositoryRoot, "node_modules/.bin/quorate"), ["dev", ...words, "--data-dir", directory.path], {
         timeoutMs: 3 * WITHIN_MS,
       });
     const address = ["--client-urls", `http://127.0.0.1:${clientPort}`, "--broker-port", `${brokerPort}`];

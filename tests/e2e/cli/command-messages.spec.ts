@@ -14,7 +14,7 @@ import { eventually } from "../../harness/eventually";
 import { freePorts } from "../../harness/ports";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 const WITHIN_MS = 30_000;
 
@@ -57,9 +57,9 @@ describe("a command that fails", () => {
   }, 60_000);
 
   it("says what is wrong, why, and what to do", async () => {
-    await using folder = await temporaryFolder("messages");
+    await using directory = await temporaryDirectory("messages");
     const [port] = await freePorts(1);
-    const nowhere = join(folder.path, "typo");
+    const nowhere = join(directory.path, "typo");
     const rows: readonly (readonly [args: readonly string[], exitCode: number, text: string | RegExp])[] = [
       [["get"], 2, /^Error: Missing required argument 'key'\.\nSee `.*quorate.* get --help`\.\n$/],
       [["gett"], 2, /^Error: Unknown command 'gett'\. Did you mean get\?/],
@@ -71,7 +71,7 @@ describe("a command that fails", () => {
       ],
       [["backup", "list", "--from", nowhere], 1, "there is no such directory"],
       [["restore"], 2, "Say where the backups are: --from DIRECTORY"],
-      [["import", folder.path], 1, "it is a directory"],
+      [["import", directory.path], 1, "it is a directory"],
       [["import", nowhere], 1, "there is no such file or directory"],
       [["get", "a", "--data-dir", nowhere], 1, "No development cluster has run in"],
     ];
@@ -84,11 +84,11 @@ describe("a command that fails", () => {
   }, 120_000);
 
   it("suggests another port than the one that is taken", async () => {
-    await using folder = await temporaryFolder("taken");
+    await using directory = await temporaryDirectory("taken");
     const [port = 0] = await freePorts(1);
     const server = createServer().listen(port, "127.0.0.1");
     const url = `http://127.0.0.1:${port}`;
-    const { exitCode, stderr } = await quorate("dev", "--data-dir", folder.path, "--client-urls", url);
+    const { exitCode, stderr } = await quorate("dev", "--data-dir", directory.path, "--client-urls", url);
     server.close();
     expect([exitCode, /--client-urls http:\/\/127\.0\.0\.1:\d+\.\n$/.test(stderr)]).toEqual([1, true]);
     expect(stderr).not.toContain(`--client-urls ${url}.`);
@@ -97,9 +97,9 @@ describe("a command that fails", () => {
 
 describe("the start of a development cluster", () => {
   it("can be interrupted, also in the background, and shows no log lines", async () => {
-    await using folder = await temporaryFolder("interrupted");
+    await using directory = await temporaryDirectory("interrupted");
     const [port, brokerPort] = await freePorts(2);
-    const dataDir = join(folder.path, "data");
+    const dataDir = join(directory.path, "data");
     const where = ["--client-urls", `http://127.0.0.1:${port}`, "--broker-port", `${brokerPort}`];
     const flags = ["dev", "--members", "1", "--data-dir", dataDir, ...where];
     const begun = (
@@ -122,7 +122,7 @@ describe("the start of a development cluster", () => {
     const isStarting = async (): Promise<boolean> =>
       (await quorate("dev", "status", "--data-dir", dataDir)).stdout.includes("raft-node");
     // The gateway hangs before it starts, so that the start can't be over before it is interrupted.
-    const hangingGateway = join(folder.path, "hanging-gateway.cjs");
+    const hangingGateway = join(directory.path, "hanging-gateway.cjs");
     writeFileSync(
       hangingGateway,
       `if (process.argv[1].includes("kv-gateway")) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${WITHIN_MS});`,

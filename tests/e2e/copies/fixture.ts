@@ -2,7 +2,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { EtcdMembers } from "../../harness/etcd-members";
 import { MemberCluster, type MemberPlan } from "../../harness/member-cluster";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { etcdctl, quorate } from "./commands";
 import { contentsOf, KINDS, type Contents, type Kind } from "./kinds";
 import { Server } from "./server";
@@ -29,7 +29,7 @@ export class Stage implements AsyncDisposable {
   readonly changed: { readonly kind: Kind; readonly seen: readonly string[] }[] = [];
 
   private constructor(
-    private readonly folder: TemporaryFolder,
+    private readonly directory: TemporaryDirectory,
     /** A member that is started for each restored copy. */
     private readonly spare: MemberCluster,
     /** A member that stays up for all imports. */
@@ -38,13 +38,13 @@ export class Stage implements AsyncDisposable {
 
   static async open(): Promise<Stage> {
     const plan = (): Promise<MemberCluster> => MemberCluster.plan({ members: 1, flags: FLAGS });
-    const stage = new Stage(await temporaryFolder("copies"), await plan(), await plan());
+    const stage = new Stage(await temporaryDirectory("copies"), await plan(), await plan());
     stage.importer.start("m1", ...KEEP_ALARMS);
     return stage;
   }
 
   path(name: string): string {
-    return join(this.folder.path, name);
+    return join(this.directory.path, name);
   }
 
   /** Makes the change of a kind. @returns The contents afterwards. */
@@ -103,7 +103,7 @@ export class Stage implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const part of [this.spare, this.importer, this.folder]) await part[Symbol.asyncDispose]();
+    for (const part of [this.spare, this.importer, this.directory]) await part[Symbol.asyncDispose]();
   }
 }
 

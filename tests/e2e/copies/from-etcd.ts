@@ -13,7 +13,7 @@ export async function copyFromEtcd(stage: Stage): Promise<void> {
   await using members = await MemberCluster.plan({ members: 1, flags: [...FLAGS, ...ONLY_LOG] });
   await using etcd = new EtcdMembers(members);
   const file = stage.path("etcd.db");
-  const folder = stage.path("etcd");
+  const directory = stage.path("etcd");
   etcd.start("m1");
   let server = await serverOf(members, "m1");
   for (const kind of KINDS.filter(({ isOwn }) => isOwn !== true)) {
@@ -24,9 +24,9 @@ export async function copyFromEtcd(stage: Stage): Promise<void> {
     await etcd.end("m1", "SIGKILL");
     await stage.copy("takeover", facts, async () => {
       await using stack = new AsyncDisposableStack();
-      stack.defer(() => rm(folder, { recursive: true }));
-      await cp(members.planOf("m1").dataDir, folder, { recursive: true });
-      members.start("m1", "--data-dir", folder, ...KEEP_ALARMS);
+      stack.defer(() => rm(directory, { recursive: true }));
+      await cp(members.planOf("m1").dataDir, directory, { recursive: true });
+      members.start("m1", "--data-dir", directory, ...KEEP_ALARMS);
       stack.defer(() => members.kill("m1"));
       return await contentsOf(await serverOf(members, "m1"));
     });

@@ -63,8 +63,8 @@ export class Server {
   }
 
   /** The keys in `folder/`. @param revision 0: the newest. */
-  async keysIn(folder: string, revision = 0): Promise<readonly JsonKeyValue[]> {
-    const range = { key: base64(`${folder}/`), range_end: base64(`${folder}0`), revision };
+  async keysIn(directory: string, revision = 0): Promise<readonly JsonKeyValue[]> {
+    const range = { key: base64(`${directory}/`), range_end: base64(`${directory}0`), revision };
     return (await this.call<{ readonly kvs?: JsonKeyValue[] }>("kv/range", range)).kvs ?? [];
   }
 

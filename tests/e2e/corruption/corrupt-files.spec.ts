@@ -6,7 +6,7 @@ import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { leaderOf, memberAt, settledMemberStates } from "../../harness/member-states";
 import { QuorateCluster } from "../../harness/quorate-cluster";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { damage, putBack, type Damage } from "./disk-corruption";
 import { WriteLoad } from "../support/write-load";
 
@@ -50,12 +50,12 @@ const refused: readonly (readonly [what: string, hurt: Damage, says: RegExp])[] 
 describe("a cluster of three with corrupt disks", () => {
   let cluster: QuorateCluster;
   let client: EtcdClient;
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let load: WriteLoad;
   const figures: string[] = [];
 
   beforeAll(async () => {
-    folder = await temporaryFolder("corruption");
+    directory = await temporaryDirectory("corruption");
     // With healing, a member would set its data aside in place of refusing to start.
     const flags = ["--log-keep-entries", "200", "--auto-heal", "off"];
     cluster = await QuorateCluster.start({ members: 3, flags });
@@ -70,7 +70,7 @@ describe("a cluster of three with corrupt disks", () => {
     await load?.stop();
     client?.close();
     await cluster?.[Symbol.asyncDispose]();
-    await folder?.[Symbol.asyncDispose]();
+    await directory?.[Symbol.asyncDispose]();
     console.log(figures.join("\n"));
   }, 60_000);
 
@@ -95,7 +95,7 @@ describe("a cluster of three with corrupt disks", () => {
   it("refuses to start with corruption that can't be healed, and starts again with the old files", async () => {
     const name = await someFollower();
     await cluster.tell("kill", name);
-    const copy = join(folder.path, "before");
+    const copy = join(directory.path, "before");
     cpSync(dirOf(name), copy, { recursive: true });
     for (const [what, hurt, says] of refused) {
       hurt(dirOf(name));
@@ -114,7 +114,7 @@ describe("a cluster of three with corrupt disks", () => {
   it("repairs a member whose log is an earlier copy, because its anchor is newer", async () => {
     const name = await someFollower();
     await cluster.tell("kill", name);
-    const copy = join(folder.path, "earlier");
+    const copy = join(directory.path, "earlier");
     cpSync(dirOf(name), copy, { recursive: true });
     await comesBack(name);
     await load.untilAcknowledged(100, recoveryMaxMs);
@@ -178,7 +178,7 @@ describe("a cluster of three with corrupt disks", () => {
     await settledMemberStates(cluster, recoveryMaxMs);
     for (const name of cluster.members) await cluster.tell("kill", name);
     for (const name of cluster.members) {
-      cpSync(dirOf(name), join(folder.path, `whole-${name}`), { recursive: true });
+      cpSync(dirOf(name), join(directory.path, `whole-${name}`), { recursive: true });
       damage.logWalCut(dirOf(name));
     }
     for (const name of cluster.members) await cluster.tell("start", name);
@@ -191,7 +191,7 @@ describe("a cluster of three with corrupt disks", () => {
     figures.push("halted: all three without the end of their logs");
 
     for (const name of cluster.members) await cluster.tell("kill", name);
-    for (const name of cluster.members) putBack(join(folder.path, `whole-${name}`), dirOf(name));
+    for (const name of cluster.members) putBack(join(directory.path, `whole-${name}`), dirOf(name));
     for (const name of cluster.members) await cluster.tell("start", name);
     await cluster.untilWritable(recoveryMaxMs);
   }, 120_000);
@@ -247,14 +247,14 @@ describe("a cluster of three with corrupt disks", () => {
 describe("a member that is alone, with a corrupt disk", () => {
   let cluster: QuorateCluster;
   let client: EtcdClient;
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let load: WriteLoad;
   let memberDir: string;
   let copy: string;
 
   beforeAll(async () => {
-    folder = await temporaryFolder("corruption-alone");
-    copy = join(folder.path, "copy");
+    directory = await temporaryDirectory("corruption-alone");
+    copy = join(directory.path, "copy");
     // With healing, it would wait for other members in place of ending.
     cluster = await QuorateCluster.start({ members: 1, flags: ["--auto-heal", "off"] });
     client = new EtcdClient({ address: cluster.address() });
@@ -272,7 +272,7 @@ describe("a member that is alone, with a corrupt disk", () => {
   afterAll(async () => {
     client?.close();
     await cluster?.[Symbol.asyncDispose]();
-    await folder?.[Symbol.asyncDispose]();
+    await directory?.[Symbol.asyncDispose]();
   }, 60_000);
 
   it.each<[string, Damage, RegExp]>([

@@ -7,9 +7,9 @@ export type Damage = (memberDir: string) => void;
 type Change = (bytes: Buffer) => Buffer | undefined;
 
 /** Changes all matching files of a directory. At least one must match and have content. */
-function inFiles(folder: string, names: RegExp, change: Change): Damage {
+function inFiles(dir: string, names: RegExp, change: Change): Damage {
   return (memberDir) => {
-    const directory = join(memberDir, folder);
+    const directory = join(memberDir, dir);
     const files = readdirSync(directory).filter(
       (name) => names.test(name) && statSync(join(directory, name)).size > 0,
     );
@@ -92,9 +92,9 @@ export const damage = {
 } satisfies Record<string, Damage>;
 
 /** Replaces one database or the whole directory by a copy. */
-export function putBack(copy: string, memberDir: string, folder = "."): void {
-  rmSync(join(memberDir, folder), { recursive: true, force: true });
-  cpSync(join(copy, folder), join(memberDir, folder), { recursive: true });
+export function putBack(copy: string, memberDir: string, directory = "."): void {
+  rmSync(join(memberDir, directory), { recursive: true, force: true });
+  cpSync(join(copy, directory), join(memberDir, directory), { recursive: true });
 }
 
 /** Corruption after which the state can't be opened or read. */

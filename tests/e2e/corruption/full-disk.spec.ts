@@ -12,9 +12,9 @@ const ballastBytes = 24 * 1024 * 1024;
 
 onLinuxAsRoot("a member on a disk that others fill", () => {
   it("deletes its ballast to start again, and makes a new one when there is space", async () => {
-    const folder = await smallFileSystem("160m");
+    const directory = await smallFileSystem("160m");
     await using scene = await LoadedCluster.start(
-      { members: 1, folder, flags: ["--ballast-bytes", `${ballastBytes}`] },
+      { members: 1, directory, flags: ["--ballast-bytes", `${ballastBytes}`] },
       withinMs,
     );
     const { cluster, client } = scene;
@@ -24,7 +24,7 @@ onLinuxAsRoot("a member on a disk that others fill", () => {
     await load.untilAcknowledged(50, withinMs);
     await eventually("the ballast to be in place", { withinMs }, () => size() === ballastBytes);
 
-    const others = join(folder.path, "others");
+    const others = join(directory.path, "others");
     fillUp(others);
     // The storage engine still has reserved space to use up. The logs are on the same disk and may end early.
     await eventually("the member to end, and to start without its ballast", { withinMs }, async () => {

@@ -16,7 +16,7 @@ import { grpcTls } from "../../harness/grpc-tls";
 import { writeCertificates } from "../../harness/kubeadm-members";
 import { MemberCluster } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { MixedLoad } from "./mixed-load";
 import { WriteLoad } from "../support/write-load";
 
@@ -96,11 +96,11 @@ async function leasesOf(client: EtcdClient) {
 }
 
 /** Covers all that etcd reads. The mark of a takeover lies behind the last page of the database. */
-async function digestOf(folder: string): Promise<string> {
+async function digestOf(directory: string): Promise<string> {
   const hash = createHash("sha256");
-  for (const name of (await readdir(folder, { recursive: true })).sort()) {
+  for (const name of (await readdir(directory, { recursive: true })).sort()) {
     if (!/\.(?:snap|wal)$|(?:^|[./])db$/.test(name)) continue;
-    const bytes = await readFile(join(folder, name));
+    const bytes = await readFile(join(directory, name));
     const meta = name.endsWith("db") ? new DatabaseReader({ readAt: readAtOf(bytes) }).meta : undefined;
     hash.update(name).update(bytes.subarray(0, meta && meta.highWater * meta.pageBytes));
   }
@@ -329,8 +329,8 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
   let revision: number;
   let expected: Awaited<ReturnType<typeof contentsOf>>;
   let leases: Awaited<ReturnType<typeof leasesOf>>;
-  const folder = (): string => members.planOf("m1").dataDir;
-  const prepared = (dataDir = folder()): string => join(dataDir, "quorate", "prepared");
+  const directory = (): string => members.planOf("m1").dataDir;
+  const prepared = (dataDir = directory()): string => join(dataDir, "quorate", "prepared");
   const serving = (): Promise<unknown> =>
     eventually("m1 to serve", { withinMs: WITHIN_MS }, () => client.range({ key: Buffer.from("key") }, 2000));
   const put = (key: string, lease: etcdserverpb.PutRequest["lease"] = 0): Promise<unknown> =>
@@ -355,8 +355,8 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
 
   /** Starts a member on a copy of the stopped etcd's directory. @returns Its log. */
   async function servesAllAfter(change: (dataDir: string) => Promise<unknown>): Promise<string> {
-    const dataDir = `${folder()}.copy`;
-    await succeed("cp", ["-a", folder(), dataDir]);
+    const dataDir = `${directory()}.copy`;
+    await succeed("cp", ["-a", directory(), dataDir]);
     await change(dataDir);
     members.start("m1", "--data-dir", dataDir);
     await serving();
@@ -392,7 +392,7 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
     });
     expect(await takeover("prepare")).toMatch(/^1 Error: Another process prepares/);
     await killAndWait(slow.child);
-    await cp(prepared(), `${folder()}.half`, { recursive: true });
+    await cp(prepared(), `${directory()}.half`, { recursive: true });
     // Some of these keys are copied already, and nothing is left of their deletes.
     await client.deleteRange(range("old/0/"));
     await compactAll();
@@ -439,7 +439,7 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
     ])
       expect(lines).toMatch(line);
     const files = (): Promise<string> =>
-      succeed("find", [join(folder(), "quorate"), "-printf", "%p %s %T@\n"]);
+      succeed("find", [join(directory(), "quorate"), "-printf", "%p %s %T@\n"]);
     const before = await files();
     expect(await takeover("check")).toMatch(/^0 /);
     expect(await files()).toBe(before);
@@ -509,7 +509,7 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
 
   /** With the same flags, another etcd gets the same ids. */
   async function ofAnotherEtcd(dataDir: string): Promise<void> {
-    const other = `${folder()}.other`;
+    const other = `${directory()}.other`;
     etcd.start("m1", other);
     await serving();
     await put("foreign");
@@ -527,7 +527,7 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
 
   it.each([
     ["damaged", flipByteOfTable, "they are corrupt"],
-    ["half made", (dataDir: string) => replaceBy(`${folder()}.half`, dataDir), "they are half made"],
+    ["half made", (dataDir: string) => replaceBy(`${directory()}.half`, dataDir), "they are half made"],
     ["of another cluster with the same ids", ofAnotherEtcd, "etcd's log does not go on from them"],
   ])(
     "is converted anew if the prepared data are %s",
@@ -547,7 +547,7 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
       expect(await takeover("prepare")).toMatch(/^0 Prepared/);
     };
     await prepareUpTo("old/2/gone");
-    await succeed("cp", ["-a", prepared(), `${folder()}.old`]);
+    await succeed("cp", ["-a", prepared(), `${directory()}.old`]);
     await prepareUpTo("stays");
     await client.deleteRange(range("old/2/"));
     // These fill a file of the log, and change nothing. Then etcd writes a snapshot, and needs that file no more.
@@ -556,11 +556,11 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
     await Promise.all(Array.from({ length: 250 }, () => client.put({ key: Buffer.from("small") })));
     await compactAll();
     await noteAndKillEtcd();
-    const wal = join(folder(), "member", "wal");
+    const wal = join(directory(), "member", "wal");
     await rm(join(wal, (await readdir(wal)).filter((name) => name.endsWith(".wal")).sort()[0]!));
 
     expect(await servesAllAfter(() => Promise.resolve())).not.toContain("are not used");
-    const log = await servesAllAfter((dataDir) => replaceBy(`${folder()}.old`, dataDir));
+    const log = await servesAllAfter((dataDir) => replaceBy(`${directory()}.old`, dataDir));
     expect(log).toContain("the prepared data are not used: they are too old");
   }, 120_000);
 });
@@ -584,7 +584,7 @@ whereEtcdIsInstalled("three prepared etcds with TLS and users, under Kubernetes"
     "lose no write, event, lease or election in the switch",
     async () => {
       await using stack = new AsyncDisposableStack();
-      const pki = stack.use(await temporaryFolder("pki")).path;
+      const pki = stack.use(await temporaryDirectory("pki")).path;
       writeCertificates(pki);
       const [ca, cert, key] = ["ca.crt", "client.crt", "client.key"].map((name) => join(pki, name)) as [
         string,

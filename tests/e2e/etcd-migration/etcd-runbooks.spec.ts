@@ -8,7 +8,7 @@ import { eventually } from "../../harness/eventually";
 import { writeCertificates } from "../../harness/kubeadm-members";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 const withinMs = 40_000;
 const FAST = ["--heartbeat-interval", "30", "--election-timeout", "300"];
@@ -96,8 +96,8 @@ whereEtcdIsInstalled("etcd's runbooks", () => {
   }, 180_000);
 
   it("add a member with peer certificates, and tell nothing to one with another CA", async () => {
-    await using own = await temporaryFolder("certificates");
-    await using other = await temporaryFolder("certificates");
+    await using own = await temporaryDirectory("certificates");
+    await using other = await temporaryDirectory("certificates");
     const [tls, foreignTls] = [own, other].map(({ path }) => {
       writeCertificates(path);
       const files = { "cert-file": "peer.crt", "key-file": "peer.key", "trusted-ca-file": "ca.crt" };
@@ -142,7 +142,7 @@ whereEtcdIsInstalled("etcd's runbooks", () => {
   ])(
     "get the format of logs on a terminal with %s",
     async (flag, format) => {
-      await using folder = await temporaryFolder("logs");
+      await using directory = await temporaryDirectory("logs");
       // The member ends at once, because it has no data to force.
       const command = [
         nodeExecutable,
@@ -150,7 +150,7 @@ whereEtcdIsInstalled("etcd's runbooks", () => {
         "member",
         flag,
         FORCE,
-        `--data-dir=${folder.path}`,
+        `--data-dir=${directory.path}`,
       ];
       const { stdout } = await run("script", ["-qc", command.join(" "), "/dev/null"], {
         timeoutMs: withinMs,

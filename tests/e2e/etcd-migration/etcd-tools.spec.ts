@@ -8,18 +8,18 @@ import { writeCertificates } from "../../harness/kubeadm-members";
 import { MemberCluster, SMALL_BALLAST } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
 // Goal: the runbook of Kubernetes works in the image. Method: links to the program, as the image has them, and a member with TLS.
 
 const WITHIN_MS = 60_000;
 
-let folder: TemporaryFolder;
+let directory: TemporaryDirectory;
 let member: KeptProcess | undefined;
 let clientUrl: string;
 let peerUrl: string;
 
-const path = (name: string): string => join(folder.path, name);
+const path = (name: string): string => join(directory.path, name);
 const tool = (
   name: string,
   words: readonly string[],
@@ -58,10 +58,10 @@ async function startMember(dataDir: string): Promise<void> {
 }
 
 beforeAll(async () => {
-  folder = await temporaryFolder("etcd-tools");
+  directory = await temporaryDirectory("etcd-tools");
   for (const name of ["etcdctl", "etcdutl"]) symlinkSync(serviceMain("quorate"), path(name));
   symlinkSync(join(repositoryRoot, "services/quorate/bin/quorate"), path("etcd"));
-  writeCertificates(folder.path);
+  writeCertificates(directory.path);
   [clientUrl, peerUrl] = (await freePorts(2)).map((port) => `https://127.0.0.1:${port}`) as [string, string];
   await startMember(path("first"));
   await outputOf(etcdctl("put", "a", "saved"));
@@ -70,7 +70,7 @@ beforeAll(async () => {
 }, WITHIN_MS);
 afterAll(async () => {
   await member?.kill();
-  await folder[Symbol.asyncDispose]();
+  await directory[Symbol.asyncDispose]();
 });
 
 describe("the program under the names of etcd's tools", () => {
@@ -117,7 +117,7 @@ describe("the program under the names of etcd's tools", () => {
     });
     expect(await etcdctl(down, "defrag")).toMatchObject({ exitCode: 1, stdout: "" });
     expect(await etcdctl(down, "snapshot", "save", path("failed.db"))).toMatchObject({ exitCode: 5 });
-    expect(readdirSync(folder.path).filter((name) => name.startsWith("failed"))).toEqual([]);
+    expect(readdirSync(directory.path).filter((name) => name.startsWith("failed"))).toEqual([]);
   });
 
   it.each([

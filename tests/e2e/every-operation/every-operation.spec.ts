@@ -11,9 +11,9 @@ import { TraceCollector } from "@quorate/testing";
 import { run } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
-import { certificatesFolder, Operator, ROOT_LOGIN } from "../../harness/operator";
+import { certificatesDirectory, Operator, ROOT_LOGIN } from "../../harness/operator";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { CALLERS, type CallResponse, type Target } from "./callers";
 import { CALLS, type Call, type Scenario } from "./calls";
 
@@ -38,17 +38,17 @@ describe.each(Object.entries(CALLERS))("with everything on, over %s", (protocol,
   const traces = new Map<OperationName, string>();
 
   beforeAll(async () => {
-    const folder = owned.use(await temporaryFolder("operations")).path;
-    const witnessUrl = `file://${owned.use(await temporaryFolder("witness")).path}`;
-    const certificates = owned.use(await certificatesFolder()).path;
+    const directory = owned.use(await temporaryDirectory("operations")).path;
+    const witnessUrl = `file://${owned.use(await temporaryDirectory("witness")).path}`;
+    const certificates = owned.use(await certificatesDirectory()).path;
     collector = owned.use(await TraceCollector.start());
-    const words = ["broker-config", "--cluster=any", `--out=${folder}`, "--clients=app"];
+    const words = ["broker-config", "--cluster=any", `--out=${directory}`, "--clients=app"];
     await run(nodeExecutable, [serviceMain("quorate"), ...words], { timeoutMs: STEP_MS });
     const flags = [
       "--bcrypt-cost=4",
       "--audit-log-requests=write,read,renew,login,admin,denied",
       "--memory-limit=512MiB",
-      `--nats-clients=${join(folder, "credentials")}`,
+      `--nats-clients=${join(directory, "credentials")}`,
     ];
     const environment = {
       OTEL_EXPORTER_OTLP_ENDPOINT: collector.url,
@@ -65,13 +65,13 @@ describe.each(Object.entries(CALLERS))("with everything on, over %s", (protocol,
     const operator = owned.use(new Operator({ names, addressOf, logs }, certificates));
     const { address, natsUrl, dataDir } = members.planOf("m1");
     const secrets = {
-      client: join(folder, "credentials/client-app.nkey"),
+      client: join(directory, "credentials/client-app.nkey"),
       admin: join(dataDir, "broker/admin.nkey"),
     };
     target = { cluster: members.name, address, natsUrl, certificates, secrets };
     scenario = { members, operator, witnessUrl, responses: {} };
     for (const plan of members.plans) {
-      const path = join(folder, `${plan.name}.audit`);
+      const path = join(directory, `${plan.name}.audit`);
       auditLogs.push(path);
       members.replan(plan.name, { ...plan, flags: [...plan.flags, `--audit-log=${path}`] });
     }

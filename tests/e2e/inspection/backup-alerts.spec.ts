@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { parse, stringify } from "yaml";
 
 import { RELEASE, renderChart } from "../../packaging/deployment/chart/render-chart";
-import { COMPOSE_FOLDER } from "../../packaging/deployment/compose-file";
+import { COMPOSE_DIRECTORY } from "../../packaging/deployment/compose-file";
 import { run } from "../../harness/child-process";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { describeWith } from "./scenario";
 
 const ALERT = "QuorateBackupUnconfirmed";
@@ -34,7 +34,7 @@ const chart = renderChart({
   prometheusRule: { enabled: true },
 }).find(({ kind }) => kind === "PrometheusRule")!;
 const RULES = {
-  Compose: readFileSync(join(COMPOSE_FOLDER, "observability/alerts.yaml"), "utf8"),
+  Compose: readFileSync(join(COMPOSE_DIRECTORY, "observability/alerts.yaml"), "utf8"),
   "the chart": stringify(chart.spec, { lineWidth: 0 }),
 };
 
@@ -102,8 +102,8 @@ describeWith(["promtool"], ALERT, () => {
           { eval_time: `${agents[0]!.reasons.length - 1}m`, alertname: ALERT, exp_alerts: expected },
         ],
       };
-      await using folder = await temporaryFolder("alerts");
-      const [rulesFile, testFile] = [join(folder.path, "rules.yaml"), join(folder.path, "test.yaml")];
+      await using directory = await temporaryDirectory("alerts");
+      const [rulesFile, testFile] = [join(directory.path, "rules.yaml"), join(directory.path, "test.yaml")];
       writeFileSync(
         rulesFile,
         stringify({ groups: [{ name: "backups", rules: [{ ...rule, annotations }] }] }),

@@ -5,7 +5,7 @@ import { EtcdWatch } from "../../harness/etcd-watch";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
 import { freePorts } from "../../harness/ports";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { describeWith, Scene, withinMs } from "./scenario";
 
 const TRACE_ID = "4bf92f3577b34da6a3ce929d0e0e4736";
@@ -14,9 +14,9 @@ const patience = { withinMs, everyMs: 300 };
 // otel-tui is a build of the OpenTelemetry Collector that shows what it receives in a terminal.
 describeWith(["otel-tui", "tmux"], "the OpenTelemetry Collector", () => {
   it("gets one trace of a put, from the gateway to both followers and the watcher", async () => {
-    await using folder = await temporaryFolder("collector");
+    await using directory = await temporaryDirectory("collector");
     await using scene = new Scene();
-    const socket = ["-S", join(folder.path, "tmux")];
+    const socket = ["-S", join(directory.path, "tmux")];
     const tmux = (...words: string[]): Promise<string> => succeed("tmux", [...socket, ...words]);
     const [http, grpc] = await freePorts(2);
     const viewer = [

@@ -4,7 +4,7 @@ import { stringify } from "yaml";
 import { QuorateClient } from "@quorate/client";
 
 import { RELEASE, renderChart } from "../../packaging/deployment/chart/render-chart";
-import { COMPOSE_FOLDER } from "../../packaging/deployment/compose-file";
+import { COMPOSE_DIRECTORY } from "../../packaging/deployment/compose-file";
 import { run } from "../../harness/child-process";
 import { release, stallSyncs } from "../../harness/disk-faults";
 import { eventually } from "../../harness/eventually";
@@ -20,7 +20,7 @@ interface Alert {
   readonly annotations: Readonly<Record<string, string>>;
 }
 
-const ALERTS = join(COMPOSE_FOLDER, "observability/alerts.yaml");
+const ALERTS = join(COMPOSE_DIRECTORY, "observability/alerts.yaml");
 const REPOSITORY = "https://example.com/quorate/";
 const patience = { withinMs: 120_000, everyMs: 500 };
 
@@ -74,7 +74,7 @@ function suite(): void {
       "other-release.yaml": CHART_RULES.replaceAll(RELEASE.Name, "other"),
     };
     for (const [name, text] of Object.entries(rules))
-      writeFileSync(join(scene.folder, name), text.replace(/^ +for: .*\n/gm, "").replaceAll("[5m]", "[15s]"));
+      writeFileSync(join(scene.directory, name), text.replace(/^ +for: .*\n/gm, "").replaceAll("[5m]", "[15s]"));
     const members = scene.cluster.founders.map((instance) => ({
       targets: [scene.address(instance)],
       labels: { instance, ...OF_THE_OPERATOR },
@@ -91,11 +91,11 @@ function suite(): void {
         { job_name: "inner", static_configs: [{ targets: [agent] }] },
       ],
     };
-    writeFileSync(join(scene.folder, "prometheus.yaml"), JSON.stringify(config));
+    writeFileSync(join(scene.directory, "prometheus.yaml"), JSON.stringify(config));
     scene.launch("prometheus", [
       "prometheus",
-      `--config.file=${scene.folder}/prometheus.yaml`,
-      `--storage.tsdb.path=${scene.folder}/series`,
+      `--config.file=${scene.directory}/prometheus.yaml`,
+      `--storage.tsdb.path=${scene.directory}/series`,
       `--web.listen-address=${web}`,
     ]);
     prometheus = new HttpCaller(web);
@@ -134,7 +134,7 @@ function suite(): void {
 
   it("has numbers for every query of the dashboard", async () => {
     const { panels } = JSON.parse(
-      readFileSync(join(COMPOSE_FOLDER, "observability/grafana/quorate.json"), "utf8"),
+      readFileSync(join(COMPOSE_DIRECTORY, "observability/grafana/quorate.json"), "utf8"),
     ) as {
       panels: { targets?: { expr: string }[] }[];
     };
@@ -184,7 +184,7 @@ function suite(): void {
   });
 
   it("warns of a stale backup and of a killed follower", async () => {
-    const backups = join(scene.folder, "backups");
+    const backups = join(scene.directory, "backups");
     await Promise.all([
       raises("QuorateMemberDown", { member: "m3" }, () => scene.cluster.kill("m3")),
       raises("QuorateBackupLate", {}, async () => {

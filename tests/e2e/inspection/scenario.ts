@@ -14,7 +14,7 @@ import { MemberCluster, type MemberClusterOptions } from "../../harness/member-c
 import { freePorts } from "../../harness/ports";
 import { preloadingAvailable } from "../../harness/preloaded-library";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { TestAuthority, writePair } from "../../harness/test-authority";
 
 export const withinMs = 60_000;
@@ -39,12 +39,12 @@ export interface SceneOptions extends MemberClusterOptions {
 export class Scene implements AsyncDisposable {
   readonly owned = new AsyncDisposableStack();
   cluster!: MemberCluster;
-  folder!: string;
+  directory!: string;
   /** A client of m1. */
   client!: EtcdClient;
 
   async start(options: SceneOptions): Promise<void> {
-    this.folder = this.owned.use(await temporaryFolder("scene")).path;
+    this.directory = this.owned.use(await temporaryDirectory("scene")).path;
     mkdirSync(this.diskOf(""));
     const environment = { ...options.environment, ...diskFaultsEnvironment(this.diskOf("")) };
     // A busy test machine must not cause elections.
@@ -59,7 +59,7 @@ export class Scene implements AsyncDisposable {
   }
 
   diskOf(name: string): string {
-    return join(this.folder, "disks", name);
+    return join(this.directory, "disks", name);
   }
 
   address(name = "m1"): string {
@@ -118,7 +118,7 @@ export class Scene implements AsyncDisposable {
     command: readonly string[],
     environment: ProcessPlan["environment"] = {},
   ): KeptProcess {
-    const kept = new KeptProcess({ command, environment, logPath: join(this.folder, `${name}.log`) });
+    const kept = new KeptProcess({ command, environment, logPath: join(this.directory, `${name}.log`) });
     this.owned.defer(() => kept.kill());
     kept.start();
     return kept;
@@ -126,7 +126,7 @@ export class Scene implements AsyncDisposable {
 
   /** Starts an agent that backs up into the directory `backups`. */
   launchAgent(...flags: readonly string[]): void {
-    this.launchAgentAt(join(this.folder, "backups"), flags);
+    this.launchAgentAt(join(this.directory, "backups"), flags);
   }
 
   launchAgentAt(
@@ -148,7 +148,7 @@ export class Scene implements AsyncDisposable {
   }
 
   async #expiringCertificate(): Promise<string[]> {
-    const paths = { cert: join(this.folder, "cert.pem"), key: join(this.folder, "key.pem") };
+    const paths = { cert: join(this.directory, "cert.pem"), key: join(this.directory, "key.pem") };
     writePair(paths, new TestAuthority("scene").issue());
     const [port] = await freePorts(1);
     return [

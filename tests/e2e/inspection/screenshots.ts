@@ -8,7 +8,7 @@ import { repositoryRoot } from "../../harness/repository";
 import { Tab } from "./browser";
 import { Scene } from "./scenario";
 
-const FOLDER = join(repositoryRoot, "docs/tasks/pictures");
+const DIRECTORY = join(repositoryRoot, "docs/tasks/pictures");
 const SHOWN_KEY = "/registry/deployments/shop/web";
 /** Half the width of a chart. */
 const LOAD_MS = 20_000;
@@ -17,7 +17,7 @@ const KUBERNETES = "kubernetes?namespace=shop";
 const QUEUE = "queues?queue=mail&state=dead&job=welcome-17";
 const VIEWS = ["cluster", "timeline", "load", `keys?key=${SHOWN_KEY}`, KUBERNETES, "locks", QUEUE, "storage"];
 
-async function main(allFolder: string | undefined): Promise<void> {
+async function main(allDirectory: string | undefined): Promise<void> {
   await using scene = new Scene();
   await scene.start({ members: 3 });
   await scene.lead("m2");
@@ -45,12 +45,12 @@ async function main(allFolder: string | undefined): Promise<void> {
     await pause(1500);
     await tab.page.getByText("Loading…").first().waitFor({ state: "detached" });
     if (place === "load") await tab.page.getByRole("slider").first().press("PageDown");
-    const height = path.startsWith(FOLDER) ? MANUAL_HEIGHT_MAX : 10_000;
+    const height = path.startsWith(DIRECTORY) ? MANUAL_HEIGHT_MAX : 10_000;
     await tab.page.screenshot({ path: `${path}.png`, fullPage: true, clip: { x: 0, y: 0, width, height } });
   };
   const takeAll = async (state: string, places: readonly string[]): Promise<void> => {
-    for (const place of allFolder === undefined ? [] : places) {
-      const path = join(allFolder!, `${state}-${place.split("?")[0]}`);
+    for (const place of allDirectory === undefined ? [] : places) {
+      const path = join(allDirectory!, `${state}-${place.split("?")[0]}`);
       await take(`${path}-desktop`, place, "dark", 1200);
       await take(`${path}-phone`, place, "light", 360);
     }
@@ -59,14 +59,14 @@ async function main(allFolder: string | undefined): Promise<void> {
   await putEvents(1500);
   await scene.lead("m1");
   await pause(LOAD_MS);
-  await take(join(FOLDER, "cluster"), "cluster", "light", 1200);
-  await take(join(FOLDER, "load"), "load", "dark", 1200);
-  await take(join(FOLDER, "keys"), `keys?key=${SHOWN_KEY}`, "light", 1200);
-  await take(join(FOLDER, "kubernetes"), KUBERNETES, "light", 1200);
-  await take(join(FOLDER, "locks"), "locks", "light", 1200);
-  await take(join(FOLDER, "storage"), "storage", "dark", 1200);
+  await take(join(DIRECTORY, "cluster"), "cluster", "light", 1200);
+  await take(join(DIRECTORY, "load"), "load", "dark", 1200);
+  await take(join(DIRECTORY, "keys"), `keys?key=${SHOWN_KEY}`, "light", 1200);
+  await take(join(DIRECTORY, "kubernetes"), KUBERNETES, "light", 1200);
+  await take(join(DIRECTORY, "locks"), "locks", "light", 1200);
+  await take(join(DIRECTORY, "storage"), "storage", "dark", 1200);
   await fillQueue(scene);
-  await take(join(FOLDER, "queues"), QUEUE, "light", 1200);
+  await take(join(DIRECTORY, "queues"), QUEUE, "light", 1200);
   await takeAll("well", VIEWS);
   for (const [name, picture, colorScheme, width] of [
     ["m3", "phone", "dark", 360],
@@ -75,7 +75,7 @@ async function main(allFolder: string | undefined): Promise<void> {
     await scene.cluster.kill(name);
     await tab.go("Cluster");
     await pause(10_000);
-    await take(join(FOLDER, picture), "cluster", colorScheme, width);
+    await take(join(DIRECTORY, picture), "cluster", colorScheme, width);
     await takeAll(`without-${name}`, VIEWS.slice(0, 2));
   }
 }

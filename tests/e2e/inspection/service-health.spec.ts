@@ -8,7 +8,7 @@ import { eventually } from "../../harness/eventually";
 import { NatsOperator } from "../../harness/nats-operator";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { TestAuthority, writePair } from "../../harness/test-authority";
 
 jest.setTimeout(180_000);
@@ -35,10 +35,10 @@ describe("doctor and the metrics of separate services", () => {
   const { key } = operator.user("quorate");
   const children = new Map<string, ChildProcess>();
   const failures: string[] = [];
-  let folder: string;
+  let directory: string;
   let ports: number[];
 
-  const file = (name: string): string => join(folder, name);
+  const file = (name: string): string => join(directory, name);
   const urlOf = (name: Name): string => `http://127.0.0.1:${ports[1 + Object.keys(SERVICES).indexOf(name)]}`;
   const launch = (name: string, program: string, words: readonly string[]): void => {
     const child = spawn(program, words, { stdio: ["ignore", "pipe", "pipe"] });
@@ -93,7 +93,7 @@ describe("doctor and the metrics of separate services", () => {
   };
 
   beforeAll(async () => {
-    folder = owned.use(await temporaryFolder("service-health")).path;
+    directory = owned.use(await temporaryDirectory("service-health")).path;
     ports = [...(await freePorts(7))];
     renew(3, 24);
     writeFileSync(file("ca"), authority.pair.cert);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import { HttpCaller } from "../../harness/http-caller";
 import { MINIO, S3_CREDENTIALS, startObjectStorage } from "../../harness/object-storage";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { Tab } from "./browser";
 import { describeWith, Scene } from "./scenario";
 
@@ -20,10 +20,10 @@ describeWith(
     let witness: string;
 
     beforeAll(async () => {
-      const folder = scene.owned.use(await temporaryFolder("page-witness")).path;
-      const keyFile = join(folder, "token.key");
+      const directory = scene.owned.use(await temporaryDirectory("page-witness")).path;
+      const keyFile = join(directory, "token.key");
       writeFileSync(keyFile, randomBytes(32).toString("hex"), { mode: 0o600 });
-      witness = join(folder, "witness");
+      witness = join(directory, "witness");
       mkdirSync(witness);
       await scene.start({
         members: 2,

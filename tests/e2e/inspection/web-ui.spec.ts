@@ -267,7 +267,7 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
       "--prefix",
       "saved/",
       "--from",
-      `${scene.folder}/backups`,
+      `${scene.directory}/backups`,
       "--to-revision",
       `${revision}`,
     ];

@@ -58,10 +58,10 @@ describe("a revision that is larger than any message", () => {
     ["300,000 small keys", "small/", 300_000, 10],
   ])(
     "reaches all watchers completely: a deletion of %s",
-    async (_what, folder, count, valueBytes) => {
-      const names = Array.from({ length: count }, (_, at) => `${folder}${`${at}`.padStart(6, "0")}`);
+    async (_what, directory, count, valueBytes) => {
+      const names = Array.from({ length: count }, (_, at) => `${directory}${`${at}`.padStart(6, "0")}`);
       await write(names, Buffer.alloc(valueBytes, "v"));
-      const range = { key: Buffer.from(folder), rangeEnd: Buffer.from(`${folder.slice(0, -1)}0`) };
+      const range = { key: Buffer.from(directory), rangeEnd: Buffer.from(`${directory.slice(0, -1)}0`) };
 
       const watchers = [
         { prevKv: false, fragment: false },
@@ -86,7 +86,7 @@ describe("a revision that is larger than any message", () => {
         callback: (_error, { subject }) => void subjects.add(subject),
       });
       await broker.flush();
-      const watch = native.watch(prefix(folder), { previous: true });
+      const watch = native.watch(prefix(directory), { previous: true });
       await watch.started;
       const heard = (async () => {
         const keys: string[] = [];
@@ -101,9 +101,9 @@ describe("a revision that is larger than any message", () => {
         const { kvs } = await client.range({ key: Buffer.from(names[0]!) });
         return kvs.length === 0;
       });
-      await client.put({ key: Buffer.from(`${folder}~`), value: Buffer.from("after") });
+      await client.put({ key: Buffer.from(`${directory}~`), value: Buffer.from("after") });
 
-      const expected = [...names, `${folder}~`];
+      const expected = [...names, `${directory}~`];
       for (const { watch: each, wish, told } of watchers) {
         await eventually(
           `everything to reach the watcher with ${JSON.stringify(wish)}`,

@@ -8,7 +8,7 @@ import { eventually } from "../../harness/eventually";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, repositoryRoot } from "../../harness/repository";
 import { TeamBrokers } from "../../harness/team-brokers";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { missingLines, sectionOf, stepsOf, WalkThroughShell } from "./walk-through";
 
 const STEP_MS = 90_000;
@@ -48,9 +48,9 @@ describe("docs/tasks/production.md", () => {
   };
 
   beforeAll(async () => {
-    root = stack.use(await temporaryFolder("production")).path;
+    root = stack.use(await temporaryDirectory("production")).path;
     brokers = stack.use(await TeamBrokers.plan(join(root, "etc/nats"), 3));
-    for (const folder of ["/etc/quorate", "/etc/billing"]) mkdirSync(here(folder));
+    for (const directory of ["/etc/quorate", "/etc/billing"]) mkdirSync(here(directory));
     writeFileSync(here("/etc/quorate/ca.crt"), brokers.authority.pair.cert);
     writeFileSync(here("/etc/billing/nats"), "billing:CHANGE-ME\n", { mode: 0o600 });
     symlinkSync(join(repositoryRoot, "node_modules"), join(root, "node_modules"));

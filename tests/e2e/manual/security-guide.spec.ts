@@ -8,7 +8,7 @@ import { eventually } from "../../harness/eventually";
 import { writeNscStandIn } from "../../harness/nsc-stand-in";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { WalkThroughShell } from "./walk-through";
 
 const STEP_MS = 60_000;
@@ -30,7 +30,7 @@ function blocksOf(language: string): string[] {
 
 (missing.length === 0 ? describe : describe.skip)("docs/tasks/security.md and secure-brokers.md", () => {
   it("works from top to bottom, and ends with a closed cluster that root can examine", async () => {
-    await using folder = await temporaryFolder("security");
+    await using directory = await temporaryDirectory("security");
     await using members = new AsyncDisposableStack();
     const ports = await freePorts(MEMBERS.length * PORTS.length);
     const portOf = (member: number, port: string): number =>
@@ -42,15 +42,15 @@ function blocksOf(language: string): string[] {
           return `127.0.0.1:${portOf(Number(at) + member - 1, port)}`;
         })
         .replace(/10\.0\.0\.\d/g, "127.0.0.1")
-        .replaceAll("/etc/quorate", join(folder.path, `m${member}`));
-    writeNscStandIn(folder.path);
+        .replaceAll("/etc/quorate", join(directory.path, `m${member}`));
+    writeNscStandIn(directory.path);
     await using shell = new WalkThroughShell({
-      directory: folder.path,
-      scratch: folder.path,
+      directory: directory.path,
+      scratch: directory.path,
       environment: {
         ETCDCTL_API: "3",
         PATH: [
-          folder.path,
+          directory.path,
           dirname(nodeExecutable),
           join(repositoryRoot, "services/quorate/bin"),
           process.env.PATH,
@@ -61,7 +61,7 @@ function blocksOf(language: string): string[] {
       shell.run({ title: commands, commands: here(commands), expected: undefined }, STEP_MS);
     const copyCertificates = (): void => {
       for (const member of MEMBERS)
-        cpSync(join(folder.path, `certs/members/m${member}`), here("/etc/quorate/tls", member), {
+        cpSync(join(directory.path, `certs/members/m${member}`), here("/etc/quorate/tls", member), {
           recursive: true,
         });
     };

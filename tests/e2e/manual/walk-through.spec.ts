@@ -1,4 +1,4 @@
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { missingLines, sectionOf, StepError, stepsOf, WalkThroughShell } from "./walk-through";
 
 const page = `# Page
@@ -45,10 +45,10 @@ describe("a page of commands", () => {
   });
 
   it("keeps variables from block to block, and stops at what fails", async () => {
-    await using folder = await temporaryFolder("walk-through");
+    await using directory = await temporaryDirectory("walk-through");
     await using shell = new WalkThroughShell({
-      directory: folder.path,
-      scratch: folder.path,
+      directory: directory.path,
+      scratch: directory.path,
       environment: {},
     });
     const printed: string[] = [];

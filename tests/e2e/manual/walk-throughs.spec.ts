@@ -7,7 +7,7 @@ import { EtcdClient } from "../../harness/etcd-client";
 import { findProgram } from "../../harness/etcd-server";
 import { eventually } from "../../harness/eventually";
 import { repositoryRoot } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { missingLines, sectionOf, stepsOf, WalkThroughShell, type Step } from "./walk-through";
 import { WriteLoad } from "../support/write-load";
 
@@ -132,12 +132,12 @@ describe("the operator's manual", () => {
   it.each(possible.map((walk) => [nameOf(walk.sections), walk] as const))(
     "%s works as it is written, and loses no acknowledged write",
     async (_title, { start = THREE_MEMBERS, sections, given, betweenSections, losesWrites = false }) => {
-      await using folder = await temporaryFolder("operations");
+      await using directory = await temporaryDirectory("operations");
       const ports = process.env["PRACTICE_PORTS"] ?? (await freePracticePorts());
-      const practice = join(folder.path, "practice");
+      const practice = join(directory.path, "practice");
       await using shell = new WalkThroughShell({
         directory: repositoryRoot,
-        scratch: folder.path,
+        scratch: directory.path,
         environment: { PRACTICE: practice, PRACTICE_PORTS: ports },
       });
       const run = async (step: Step): Promise<void> => {

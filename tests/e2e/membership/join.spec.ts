@@ -6,7 +6,7 @@ import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { TestAuthority, writePair } from "../../harness/test-authority";
 
 const WAIT = { withinMs: 60_000, everyMs: 200 };
@@ -18,10 +18,10 @@ const REFUSED = 76;
 // Goal: a member needs only the address of another one and a certificate, and is told what else it lacks. Method: a cluster of one,
 // with users and with certificates for members, grows. The tests build on each other.
 describe("a member with --join", () => {
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let cluster: MemberCluster;
   let nowhere: string;
-  const at = (name: string): string => join(folder.path, name);
+  const at = (name: string): string => join(directory.path, name);
   const certificate = (name: string): string[] => [
     `--peer-cert-file=${at(`${name}.crt`)}`,
     `--peer-key-file=${at(`${name}.key`)}`,
@@ -56,7 +56,7 @@ describe("a member with --join", () => {
   };
 
   beforeAll(async () => {
-    folder = await temporaryFolder("join");
+    directory = await temporaryDirectory("join");
     const authority = new TestAuthority("members");
     writeFileSync(at("ca"), authority.pair.cert);
     writePair({ cert: at("member.crt"), key: at("member.key") }, authority.issue());
@@ -79,7 +79,7 @@ describe("a member with --join", () => {
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
-    await folder?.[Symbol.asyncDispose]();
+    await directory?.[Symbol.asyncDispose]();
   });
 
   const step = (what: string, test: () => Promise<void>): void => it(what, test, STEP_MS);

@@ -19,7 +19,7 @@ import { eventually } from "../../harness/eventually";
 import { leaderOf } from "../../harness/member-states";
 import type { NatsCaller } from "../../harness/nats-caller";
 import { QuorateCluster } from "../../harness/quorate-cluster";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
 const JOINER = 0xd4n as MemberId;
 const REMOVED = 77;
@@ -29,13 +29,13 @@ const REMOVED = 77;
 describe("the membership of a running cluster", () => {
   let cluster: QuorateCluster;
   let caller: NatsCaller;
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let joiner: ChildProcess | undefined;
   let output: CapturedOutput;
   let nextChange = 1n;
 
   beforeAll(async () => {
-    folder = await temporaryFolder("membership");
+    directory = await temporaryDirectory("membership");
     cluster = await QuorateCluster.start({ members: 3 });
     caller = await cluster.askAt();
   }, 60_000);
@@ -44,7 +44,7 @@ describe("the membership of a running cluster", () => {
     if (joiner !== undefined) await killAndWait(joiner);
     await caller?.[Symbol.asyncDispose]();
     await cluster?.[Symbol.asyncDispose]();
-    await folder?.[Symbol.asyncDispose]();
+    await directory?.[Symbol.asyncDispose]();
   }, 60_000);
 
   it("is known to all members from the start", async () => {
@@ -143,7 +143,7 @@ describe("the membership of a running cluster", () => {
     const options: Record<string, string | undefined> = {
       name: "n4",
       "member-id": JOINER.toString(16),
-      "data-dir": join(folder.path, "n4"),
+      "data-dir": join(directory.path, "n4"),
       "initial-cluster-state": "join",
       "initial-cluster": undefined,
       "advertise-client-urls": undefined,

@@ -11,7 +11,7 @@ import { HttpCaller } from "../../harness/http-caller";
 import { KeptProcess } from "../../harness/supervised-process";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 const SOON = { withinMs: 40_000, everyMs: 100 };
 const KEY = Buffer.from("key");
@@ -20,7 +20,7 @@ const KEY = Buffer.from("key");
 describe("services that meet a second cluster of their name", () => {
   const cleanUp = new AsyncDisposableStack();
   const processes = new Map<string, KeptProcess>();
-  let folder: string;
+  let directory: string;
   let natsUrl: string;
   let pages: HttpCaller;
   let client: EtcdClient;
@@ -28,7 +28,7 @@ describe("services that meet a second cluster of their name", () => {
   function start(service: string, name: string, flags: readonly string[]): void {
     const common = ["--name", name, "--cluster", "twice", "--nats-url", natsUrl];
     const command = [nodeExecutable, serviceMain(service), ...common, ...flags];
-    const kept = new KeptProcess({ command, logPath: join(folder, `${name}.log`) });
+    const kept = new KeptProcess({ command, logPath: join(directory, `${name}.log`) });
     cleanUp.defer(() => kept.kill());
     processes.set(name, kept);
     kept.start();
@@ -36,13 +36,13 @@ describe("services that meet a second cluster of their name", () => {
 
   function startNode(name: string, id: string): void {
     start("raft-node", name, [
-      ...["--member-id", `a${id}`, "--cluster-id", `c${id}`, "--data-dir", join(folder, name)],
+      ...["--member-id", `a${id}`, "--cluster-id", `c${id}`, "--data-dir", join(directory, name)],
       ...["--initial-cluster", `${name}=a${id}`, "--initial-cluster-state", "new", "--ballast-bytes", "0"],
     ]);
   }
 
-  const logOf = (name: string): string => readFileSync(join(folder, `${name}.log`), "utf8");
-  const backups = (): string[] => readdirSync(join(folder, "store/twice"));
+  const logOf = (name: string): string => readFileSync(join(directory, `${name}.log`), "utf8");
+  const backups = (): string[] => readdirSync(join(directory, "store/twice"));
   const valueOfKey = async (): Promise<string | undefined> =>
     (await client.range({ key: KEY })).kvs?.[0]?.value?.toString();
   const untilReady = (): Promise<boolean> =>
@@ -51,7 +51,7 @@ describe("services that meet a second cluster of their name", () => {
     eventually("the report", SOON, async () => (await pages.get("/readyz/one_cluster")).status === 503);
 
   beforeAll(async () => {
-    folder = cleanUp.use(await temporaryFolder("two-clusters")).path;
+    directory = cleanUp.use(await temporaryDirectory("two-clusters")).path;
     const broker = await startNatsServer();
     cleanUp.defer(() => broker.stop());
     natsUrl = broker.url;
@@ -69,7 +69,7 @@ describe("services that meet a second cluster of their name", () => {
     client = cleanUp.adopt(new EtcdClient({ address }), (opened) => opened.close());
     await client.put({ key: KEY, value: Buffer.from("real") });
     const schedules = ["--incremental-schedule", "* * * * * *", "--verify-schedule", "off"];
-    start("backup-agent", "agent", ["--target", join(folder, "store"), ...schedules]);
+    start("backup-agent", "agent", ["--target", join(directory, "store"), ...schedules]);
     await eventually("a backup", SOON, () => logOf("agent").includes("backed up"));
   }, 90_000);
   afterAll(() => cleanUp.disposeAsync(), 30_000);

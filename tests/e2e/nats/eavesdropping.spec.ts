@@ -11,7 +11,7 @@ import { MemberCluster } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 jest.setTimeout(120_000);
 
@@ -91,8 +91,8 @@ describe("a client of the broker without a secret", () => {
   });
 
   it("hears nothing that is meant for others in a development cluster, where backups and own subjects still work", async () => {
-    const folder = await temporaryFolder("overhearing");
-    await using cluster = QuorateCluster.in(folder);
+    const directory = await temporaryDirectory("overhearing");
+    await using cluster = QuorateCluster.in(directory);
     const [client, broker] = await freePorts(2);
     const place = ["--data-dir", cluster.dataDir];
     const ports = ["--client-urls", `http://127.0.0.1:${client}`, "--broker-port", `${broker}`];
@@ -100,7 +100,7 @@ describe("a client of the broker without a secret", () => {
       exitCode: 0,
     });
     expect(await overheard(cluster.brokerUrl, cluster.name)).toEqual([]);
-    expect(await quorate("backup", "now", "--target", join(folder.path, "backups"), ...place)).toMatchObject({
+    expect(await quorate("backup", "now", "--target", join(directory.path, "backups"), ...place)).toMatchObject({
       exitCode: 0,
     });
     const nats = await connect({ servers: cluster.brokerUrl });

@@ -12,7 +12,7 @@ import { NatsOperator, type IssuedUser } from "../../harness/nats-operator";
 import { freePorts } from "../../harness/ports";
 import { startReloadedBroker, type ReloadedBroker } from "../../harness/reloaded-broker";
 import { repositoryRoot } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { TestAuthority, writePair } from "../../harness/test-authority";
 import { sectionOf } from "../manual/walk-through";
 
@@ -24,16 +24,16 @@ const page = readFileSync(join(repositoryRoot, "docs/tasks/existing-nats.md"), "
 jest.setTimeout(300_000);
 
 let stack: AsyncDisposableStack;
-let folder: string;
+let directory: string;
 let ports: number[];
 let leafPort: number;
 
-const at = (name: string): string => join(folder, name);
+const at = (name: string): string => join(directory, name);
 const freeUrl = (): string => `http://127.0.0.1:${ports.pop()}`;
 
 beforeEach(async () => {
   stack = new AsyncDisposableStack();
-  folder = stack.use(await temporaryFolder("existing-nats")).path;
+  directory = stack.use(await temporaryDirectory("existing-nats")).path;
   ports = [...(await freePorts(8))];
   leafPort = ports.pop()!;
 });
@@ -45,7 +45,7 @@ afterEach(async () => {
 /** Returns a block of the page, with the paths and ports of this test. */
 function block(title: string, index = 0): string {
   const text = [...sectionOf(page, title).matchAll(/^```\w+\n(.*?)^```$/gms)][index]![1]!;
-  return text.replaceAll("/etc/nats", folder).replaceAll("10.0.0.1:7422", `127.0.0.1:${leafPort}`);
+  return text.replaceAll("/etc/nats", directory).replaceAll("10.0.0.1:7422", `127.0.0.1:${leafPort}`);
 }
 
 function start(line: string): CapturedOutput {

@@ -9,7 +9,7 @@ import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { MemoryLoad, takeTreeMemory } from "../../harness/memory-load";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { untilWritable } from "../../harness/until-writable";
 
 const WITHIN_MS = 120_000;
@@ -17,17 +17,17 @@ const WITHIN = { withinMs: WITHIN_MS / 2 };
 const LIMIT_MIB = 384;
 
 describe("a member with --nats-clients and a memory limit", () => {
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let cluster: MemberCluster;
   const sockets: Socket[] = [];
-  const path = (name: string): string => join(folder.path, name);
+  const path = (name: string): string => join(directory.path, name);
   const secretOf = (name: string): string => path(`credentials/client-${name}.nkey`);
   const login = (secret: string): Promise<BrokerProbe> =>
     BrokerProbe.connect(cluster.planOf("m1").natsUrl, secret);
 
   /** Does what the manual says: runs the command, and copies its directory over the member's. */
   async function admit(clients: string): Promise<void> {
-    const args = ["broker-config", "--cluster", "any", "--out", folder.path, "--clients", `plain,${clients}`];
+    const args = ["broker-config", "--cluster", "any", "--out", directory.path, "--clients", `plain,${clients}`];
     const { exitCode, stderr } = await run(nodeExecutable, [serviceMain("quorate"), ...args], {
       timeoutMs: WITHIN_MS,
     });
@@ -50,7 +50,7 @@ describe("a member with --nats-clients and a memory limit", () => {
   }
 
   beforeAll(async () => {
-    folder = await temporaryFolder("applications");
+    directory = await temporaryDirectory("applications");
     mkdirSync(path("credentials"));
     writeFileSync(path("credentials/client-plain.password"), "plain:secret\n", { mode: 0o600 });
     await admit("kept,removed,rotated");
@@ -70,7 +70,7 @@ describe("a member with --nats-clients and a memory limit", () => {
   afterEach(() => sockets.splice(0).forEach((socket) => socket.destroy()));
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
-    await folder?.[Symbol.asyncDispose]();
+    await directory?.[Symbol.asyncDispose]();
   }, WITHIN_MS);
 
   it(

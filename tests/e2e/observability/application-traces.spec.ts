@@ -25,9 +25,9 @@ function inTrace<T>(digit: string, work: () => T, traceFlags = 1): T {
 
 /** The attributes of OpenTelemetry's semantic conventions that are not deprecated. */
 function conventionalNames(): string[] {
-  const folder = dirname(require.resolve("@opentelemetry/semantic-conventions"));
+  const directory = dirname(require.resolve("@opentelemetry/semantic-conventions"));
   return ["stable", "experimental"]
-    .flatMap((part) => readFileSync(join(folder, `${part}_attributes.d.cts`), "utf8").split("/**"))
+    .flatMap((part) => readFileSync(join(directory, `${part}_attributes.d.cts`), "utf8").split("/**"))
     .flatMap((entry) =>
       entry.includes("@deprecated") ? [] : (/const ATTR_\w+: "(.+)"/.exec(entry)?.[1] ?? []),
     );

@@ -7,7 +7,7 @@ import { HttpCaller } from "../../harness/http-caller";
 import { MemberCluster } from "../../harness/member-cluster";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 const WITHIN = { withinMs: 30_000, everyMs: 500 };
 
@@ -26,7 +26,7 @@ describe("metrics and logs over OTLP", () => {
     await using collector = await TraceCollector.start();
     const environment = exportingTo(collector, 1000);
     await using cluster = await QuorateCluster.start({ members: 1, environment });
-    await using backups = await temporaryFolder("backups");
+    await using backups = await temporaryDirectory("backups");
     await using owned = new AsyncDisposableStack();
     const agent = [
       serviceMain("quorate"),

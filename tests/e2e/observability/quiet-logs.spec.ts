@@ -4,7 +4,7 @@ import { QuorateClient } from "@quorate/client";
 import { clientFlags, clientPaths } from "../../harness/certificate-directory";
 import { run } from "../../harness/child-process";
 import { MemberCluster } from "../../harness/member-cluster";
-import { certificatesFolder } from "../../harness/operator";
+import { certificatesDirectory } from "../../harness/operator";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 
 jest.setTimeout(120_000);
@@ -35,7 +35,7 @@ describe("a member logs no warning", () => {
   beforeEach(async () => {
     environment = {};
     cleanUp = new AsyncDisposableStack();
-    certificates = cleanUp.use(await certificatesFolder()).path;
+    certificates = cleanUp.use(await certificatesDirectory()).path;
     members = cleanUp.use(await MemberCluster.plan({ members: 1, certificates }));
     members.startFounders();
     await members.leader();

@@ -6,7 +6,7 @@ import { killAndWait } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
 const WITHIN_MS = 40_000;
 const FOUNDERS = "n1=a1,n2=a2,n3=a3";
@@ -15,20 +15,20 @@ const FOUNDERS = "n1=a1,n2=a2,n3=a3";
 // the broker, and at the end. Liveness never fails when a restart would not help. Method: the processes of an external
 // topology, each with its own address for probes.
 describe("the probes of real processes", () => {
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let broker: NatsServer | undefined;
   let natsPort: number;
   const processes = new Map<string, { readonly child: ChildProcess; readonly pages: HttpCaller }>();
 
   beforeAll(async () => {
-    folder = await temporaryFolder("readiness");
+    directory = await temporaryDirectory("readiness");
     natsPort = await freePort();
   });
 
   afterAll(async () => {
     for (const { child } of processes.values()) await killAndWait(child);
     await broker?.stop();
-    await folder[Symbol.asyncDispose]();
+    await directory[Symbol.asyncDispose]();
   }, 30_000);
 
   async function start(service: string, name: string, more: readonly string[]): Promise<void> {
@@ -41,7 +41,7 @@ describe("the probes of real processes", () => {
 
   function startNode(name: string): Promise<void> {
     return start("raft-node", name, [
-      ...["--member-id", name.replace("n", "a"), "--cluster-id", "c1", "--data-dir", join(folder.path, name)],
+      ...["--member-id", name.replace("n", "a"), "--cluster-id", "c1", "--data-dir", join(directory.path, name)],
       ...["--initial-cluster", FOUNDERS, "--initial-cluster-state", "new", "--ballast-bytes", "0"],
     ]);
   }

@@ -8,7 +8,7 @@ import { MemberCluster } from "../../harness/member-cluster";
 import { MemoryLoad, takeTreeMemory, treeMemory } from "../../harness/memory-load";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { SmallRequests } from "../../harness/small-requests";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { TestAuthority, writePair } from "../../harness/test-authority";
 
 const KIB = 1024;
@@ -20,17 +20,17 @@ const WITHIN_MS = 120_000;
 // which a member without a limit takes more than twice as much. The kernel notes the peak.
 describe("a member with a memory limit", () => {
   const authority = new TestAuthority("memory");
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let cluster: MemberCluster;
   let load: MemoryLoad;
   let ca: { readonly cert: string; readonly key: string };
   const memory = () => takeTreeMemory(cluster.pidOf("m1")!);
 
   beforeAll(async () => {
-    folder = await temporaryFolder("memory");
+    directory = await temporaryDirectory("memory");
     const files = (name: string) => ({
-      cert: join(folder.path, `${name}.crt`),
-      key: join(folder.path, `${name}.key`),
+      cert: join(directory.path, `${name}.crt`),
+      key: join(directory.path, `${name}.key`),
     });
     const own = files("member");
     writePair(own, authority.issue());
@@ -57,7 +57,7 @@ describe("a member with a memory limit", () => {
   afterAll(async () => {
     load?.[Symbol.dispose]();
     await cluster?.[Symbol.asyncDispose]();
-    await folder?.[Symbol.asyncDispose]();
+    await directory?.[Symbol.asyncDispose]();
   }, WITHIN_MS);
 
   it(

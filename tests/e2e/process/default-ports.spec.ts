@@ -9,7 +9,7 @@ import { KeptProcess } from "../../harness/supervised-process";
 import { writeCertificates } from "../../harness/kubeadm-members";
 import { gainsOfOutsider, listenersOf } from "../../harness/listeners";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 jest.setTimeout(180_000);
 
@@ -35,7 +35,7 @@ class Machine implements AsyncDisposable {
 
   static async start(flags: string): Promise<Machine> {
     const machine = new Machine();
-    machine.path = machine.#owned.use(await temporaryFolder("ports")).path;
+    machine.path = machine.#owned.use(await temporaryDirectory("ports")).path;
     chmodSync(machine.path, 0o700);
     writeCertificates(machine.path);
     const isolated = ["unshare", "-n", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"];

@@ -10,7 +10,7 @@ import { kubeadmFlags, writeCertificates } from "../../harness/kubeadm-members";
 import { gainsOfOutsider, listenersOf } from "../../harness/listeners";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 jest.setTimeout(120_000);
 
@@ -26,12 +26,12 @@ function kubeadm(...more: readonly string[]): (local: Localize) => Launch {
   return (local) => ({ flags: [...kubeadmFlags(), ...more].map(local) });
 }
 
-function chart(local: Localize, folder: string): Launch {
+function chart(local: Localize, directory: string): Launch {
   const tls = { client: { secretName: "c" }, peer: { secretName: "p" } };
   const { data } = renderChart({ tls, members: { replicas: 1, founders: 1 } }).find(
     ({ kind, metadata }) => kind === "ConfigMap" && metadata.name === "demo-quorate-settings",
   )!;
-  const path = join(folder, "member.yaml");
+  const path = join(directory, "member.yaml");
   writeFileSync(path, local(Object.values(data!)[0]!).replace("connections: 2383", "connections: auto"));
   return { flags: [`--config-file=${path}`] };
 }
@@ -56,7 +56,7 @@ function defaults(local: Localize): Launch {
  * the member listens at the peer URL, and the broker has one more for the member's relay.
  */
 const CLOSED = ["client: ", "metrics: metrics", "peer: ", "other of the member: ", "other of the broker: "];
-const SETUPS: readonly (readonly [string, (local: Localize, folder: string) => Launch, readonly string[]])[] =
+const SETUPS: readonly (readonly [string, (local: Localize, directory: string) => Launch, readonly string[]])[] =
   [
     ["kubeadm's flags", kubeadm(), [...CLOSED, "client: ", "applications: "]],
     ["the chart's settings", chart, [...CLOSED, "applications: "]],
@@ -85,9 +85,9 @@ const SETUPS: readonly (readonly [string, (local: Localize, folder: string) => L
   it.each(SETUPS)(
     "are all known, and give no more than their rows say, with %s",
     async (title, launch, rows) => {
-      await using folder = await temporaryFolder("listeners");
-      writeCertificates(folder.path);
-      const dataDir = join(folder.path, "data");
+      await using directory = await temporaryDirectory("listeners");
+      writeCertificates(directory.path);
+      const dataDir = join(directory.path, "data");
       const ports = await freePorts(4);
       const local: Localize = (text) =>
         text
@@ -97,13 +97,13 @@ const SETUPS: readonly (readonly [string, (local: Localize, folder: string) => L
           .replace(/\/var\/lib\/etcd|\/data\/quorate/, dataDir)
           .replace(
             /(?:\/etc\/kubernetes\/pki\/etcd|\/etc\/quorate\/tls|\/tls\/client|\/tls\/peer)\//g,
-            `${folder.path}/`,
+            `${directory.path}/`,
           )
           .replace(/\/tls\.(crt|key)/g, "/server.$1")
           .replace("peer-ca.crt", "ca.crt");
-      const { flags, environment = {} } = launch(local, folder.path);
+      const { flags, environment = {} } = launch(local, directory.path);
       const command = [nodeExecutable, serviceMain("quorate"), "member", ...flags];
-      const member = new KeptProcess({ command, environment, logPath: join(folder.path, "log") });
+      const member = new KeptProcess({ command, environment, logPath: join(directory.path, "log") });
       await using _running = { [Symbol.asyncDispose]: () => member.kill() };
       member.start();
       const probes = new HttpCaller(`127.0.0.1:${ports[launch === defaults ? 0 : 2]}`);
@@ -119,7 +119,7 @@ const SETUPS: readonly (readonly [string, (local: Localize, folder: string) => L
       const { cluster } = JSON.parse(readFileSync(join(dataDir, "member.json"), "utf8")) as {
         cluster: string;
       };
-      const log = readFileSync(join(folder.path, "log"), "utf8");
+      const log = readFileSync(join(directory.path, "log"), "utf8");
       const [, applications] = /"url":"nats:[^"]*:(\d+)"/.exec(log) ?? [];
       const names = new Map(
         [...ports.slice(0, 3), Number(applications)].map((port, at) => [
@@ -145,15 +145,15 @@ const SETUPS: readonly (readonly [string, (local: Localize, folder: string) => L
   );
 
   it("admit peers only while the member has others, and doctor says which", async () => {
-    await using folder = await temporaryFolder("listeners");
-    const dataDir = join(folder.path, "data");
+    await using directory = await temporaryDirectory("listeners");
+    const dataDir = join(directory.path, "data");
     const [peer, other] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [string, string];
     const flags = [
-      ...[`--data-dir=${dataDir}`, `--listen-client-urls=unix://${folder.path}/client`],
+      ...[`--data-dir=${dataDir}`, `--listen-client-urls=unix://${directory.path}/client`],
       ...[`--listen-peer-urls=http://${peer}`, "--listen-nats-url=off"],
     ];
     const command = [nodeExecutable, serviceMain("quorate"), "member", ...flags];
-    const member = new KeptProcess({ command, logPath: join(folder.path, "log") });
+    const member = new KeptProcess({ command, logPath: join(directory.path, "log") });
     await using _running = { [Symbol.asyncDispose]: () => member.kill() };
     member.start();
     const quorate = (...words: string[]): ReturnType<typeof run> =>

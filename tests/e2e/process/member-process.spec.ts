@@ -9,7 +9,7 @@ import { HttpCaller } from "../../harness/http-caller";
 import { freePorts } from "../../harness/ports";
 import { repositoryRoot } from "../../harness/repository";
 import { ServiceManager } from "../../harness/service-manager";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
 const WITHIN_MS = 60_000;
 const COMMAND = join(repositoryRoot, "services", "quorate", "bin", "quorate");
@@ -25,13 +25,13 @@ interface Started {
 // Goal: a member behaves as etcd does for service managers, shells and its neighbours on the machine. Method: two members of different
 // clusters are started by the command, with etcd's flags alone, and are then used up by the tests.
 describe("the process of a member", () => {
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let manager: ServiceManager | undefined;
   let first: Started;
   let second: Started;
 
   beforeAll(async () => {
-    folder = await temporaryFolder("member-process");
+    directory = await temporaryDirectory("member-process");
     if (ServiceManager.isPossible) manager = await ServiceManager.start("abstract");
     const [a, b, c, d] = await freePorts(4);
     // Commands look for the name on this machine, where other tests may run.
@@ -43,7 +43,7 @@ describe("the process of a member", () => {
   afterAll(async () => {
     await Promise.all([first, second].map((started) => killAndWait(started.child)));
     await manager?.[Symbol.asyncDispose]();
-    await folder?.[Symbol.asyncDispose]();
+    await directory?.[Symbol.asyncDispose]();
   }, WITHIN_MS);
 
   function start(
@@ -53,7 +53,7 @@ describe("the process of a member", () => {
   ): Started {
     const address = `127.0.0.1:${client}`;
     const flags = [
-      ...["--data-dir", join(folder.path, cluster), "--initial-cluster-token", cluster],
+      ...["--data-dir", join(directory.path, cluster), "--initial-cluster-token", cluster],
       ...["--listen-client-urls", `http://${address}`, "--advertise-client-urls", `http://${address}`],
       ...["--listen-peer-urls", `http://127.0.0.1:${peer}`],
     ];
@@ -114,7 +114,7 @@ describe("the process of a member", () => {
   it(
     "starts nothing if an address is taken, and names each with its flag",
     async () => {
-      const dataDir = join(folder.path, "third");
+      const dataDir = join(directory.path, "third");
       const nats = [
         "--listen-nats-url",
         natsUrlOf(first),

@@ -14,7 +14,7 @@ import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { WriteLoad } from "../support/write-load";
 import { repeatable } from "../../harness/membership-change";
 
@@ -179,11 +179,11 @@ describe("members that are a process each, with a broker of their own", () => {
     await using operator = await QuorateClient.connect(options);
     expect(await operator.alarms()).toEqual([]);
 
-    await using folder = await temporaryFolder("member-backup");
+    await using directory = await temporaryDirectory("member-backup");
     const backup = async (user: "admin" | "backup"): Promise<Finished> => {
       const secret = join(members.planOf("m1").dataDir, "broker", `${user}.nkey`);
       const place = ["--nats-url", at!, "--cluster", "stacked", "--broker-credentials", secret];
-      const args = [serviceMain("quorate"), "backup", "now", ...place, "--target", folder.path];
+      const args = [serviceMain("quorate"), "backup", "now", ...place, "--target", directory.path];
       return run(nodeExecutable, args, { timeoutMs: WITHIN_MS });
     };
     expect(await backup("admin")).toMatchObject({ exitCode: 1, stdout: "" });
@@ -261,13 +261,13 @@ describeWithClients("members that encrypt everything", () => {
 
 describe("the options of a member", () => {
   it("are read from etcd's variables and file, with a warning for those without an effect", async () => {
-    await using folder = await temporaryFolder("member-options");
+    await using directory = await temporaryDirectory("member-options");
     const [client, peer, nats] = await freePorts(3);
-    const file = join(folder.path, "etcd.yaml");
+    const file = join(directory.path, "etcd.yaml");
     writeFileSync(
       file,
       `name: lone
-data-dir: ${join(folder.path, "data")}
+data-dir: ${join(directory.path, "data")}
 listen-client-urls: http://127.0.0.1:${client}
 advertise-client-urls: http://127.0.0.1:${client}
 listen-peer-urls: http://127.0.0.1:${peer}

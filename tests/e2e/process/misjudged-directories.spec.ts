@@ -144,14 +144,14 @@ whereEtcdIsInstalled("a takeover", () => {
       await using etcd = new EtcdMembers(members);
       await using disk = await smallFileSystem("160m");
       const { flags, dataDir } = members.planOf("m1");
-      const folder = join(disk.path, "etcd");
+      const directory = join(disk.path, "etcd");
       etcd.start("m1");
       await etcdctl(members, "put", "a", "1");
       await etcd.end("m1", "SIGTERM");
-      await cp(join(dataDir, "member"), join(folder, "member"), { recursive: true });
+      await cp(join(dataDir, "member"), join(directory, "member"), { recursive: true });
       const reasons = async (): Promise<string[]> => {
         const ended = [
-          await members.runToEnd([...flags, "--data-dir", folder]),
+          await members.runToEnd([...flags, "--data-dir", directory]),
           await members.runToEnd([...flags, "--data-dir", join(disk.path, "new", "m1")]),
         ];
         return ended.map(({ stdout, stderr }) => `${stdout}${stderr}`.trim().split("\n").at(-1)!);

@@ -5,21 +5,21 @@ import { run } from "../../harness/child-process";
 import { HttpCaller } from "../../harness/http-caller";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 // Goal: an upgrade installs the new build while members run. Method: a member runs from a copy of the build, which is then deleted.
 describe("a member whose installed files are gone", () => {
   it("still checks passwords, searches its audit log, serves the page and has its reader", async () => {
-    await using folder = await temporaryFolder("installation");
+    await using directory = await temporaryDirectory("installation");
     const built = dirname(serviceMain("quorate"));
-    const installed = join(folder.path, "installed");
+    const installed = join(directory.path, "installed");
     for (const name of ["main.js", "member.part.js", "threads"])
       cpSync(join(built, name), join(installed, name), { recursive: true });
     symlinkSync(join(repositoryRoot, "node_modules"), join(installed, "node_modules"));
     await using members = await MemberCluster.plan({
       members: 1,
       program: join(installed, "main.js"),
-      flags: ["--bcrypt-cost", "4", "--audit-log", join(folder.path, "audit.log")],
+      flags: ["--bcrypt-cost", "4", "--audit-log", join(directory.path, "audit.log")],
     });
     members.startFounders();
     await members.leader();

@@ -18,7 +18,7 @@ import { eventually } from "../../harness/eventually";
 import { freePorts } from "../../harness/ports";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { fillUp, onLinuxAsRoot, smallFileSystem } from "../../harness/small-file-system";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { WriteLoad } from "../support/write-load";
 
 /** The exit code tells operators' scripts whether another start makes sense. */
@@ -35,18 +35,18 @@ const exitCode = {
 describe("a process that cannot start", () => {
   let cluster: QuorateCluster;
   let other: QuorateCluster;
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let leftByKilled: string;
   let copies = 0;
 
   beforeAll(async () => {
-    folder = await temporaryFolder("start-up");
+    directory = await temporaryDirectory("start-up");
     [cluster, other] = await Promise.all([
       // With healing, a raft-node without sound data would wait for other members in place of ending.
       QuorateCluster.start({ members: 1, flags: ["--auto-heal", "off"] }),
       QuorateCluster.start({ members: 1 }),
     ]);
-    leftByKilled = join(folder.path, "left-by-killed");
+    leftByKilled = join(directory.path, "left-by-killed");
     // The second start moves data from the write-ahead log to a table, so that both exist.
     await cluster.tell("kill", "n1");
     await cluster.tell("start", "n1");
@@ -60,12 +60,12 @@ describe("a process that cannot start", () => {
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
     await other?.[Symbol.asyncDispose]();
-    await folder?.[Symbol.asyncDispose]();
+    await directory?.[Symbol.asyncDispose]();
   }, 60_000);
 
   it("is a second raft-node of one member with another data directory", async () => {
     const command = changed(cluster.process("n1").command, {
-      "data-dir": join(folder.path, "second"),
+      "data-dir": join(directory.path, "second"),
       "initial-cluster-state": "new",
     });
 
@@ -101,7 +101,7 @@ describe("a process that cannot start", () => {
 
   it("is a raft-node without its data in an existing cluster", async () => {
     const command = changed(cluster.process("n1").command, {
-      "data-dir": join(folder.path, "empty"),
+      "data-dir": join(directory.path, "empty"),
       "initial-cluster-state": "existing",
     });
 
@@ -117,7 +117,7 @@ describe("a process that cannot start", () => {
       const [port] = await freePorts(1);
       const command = changed(cluster.process(name).command, {
         "nats-url": `nats://127.0.0.1:${port}`,
-        "data-dir": join(folder.path, "no-broker"),
+        "data-dir": join(directory.path, "no-broker"),
         "initial-cluster-state": "new",
         "listen-client-urls": `http://127.0.0.1:${(await freePorts(1))[0]}`,
       });
@@ -209,20 +209,20 @@ describe("a process that cannot start", () => {
 
   /** The data of the member of `cluster` after a kill, copied to a new directory. */
   function copyOfData(): string {
-    const copy = join(folder.path, `copy-${(copies += 1)}`);
+    const copy = join(directory.path, `copy-${(copies += 1)}`);
     cpSync(leftByKilled, copy, { recursive: true });
     return copy;
   }
 });
 
 onLinuxAsRoot("a member whose disk is full", () => {
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let cluster: QuorateCluster;
   let client: EtcdClient;
 
   beforeAll(async () => {
-    folder = await smallFileSystem("64m");
-    cluster = await QuorateCluster.start({ members: 1, folder });
+    directory = await smallFileSystem("64m");
+    cluster = await QuorateCluster.start({ members: 1, directory });
     client = new EtcdClient({ address: cluster.address() });
   }, 60_000);
 
@@ -234,7 +234,7 @@ onLinuxAsRoot("a member whose disk is full", () => {
   it("stops with a clear message, and has all acknowledged writes when there is space again", async () => {
     const load = new WriteLoad({ prefix: "disk-full/", writers: 4 }, client);
     await load.untilAcknowledged(50, 10_000);
-    const ballast = join(folder.path, "ballast");
+    const ballast = join(directory.path, "ballast");
     fillUp(ballast);
     await eventually("writes to fail", { withinMs: 30_000 }, async () => {
       await client

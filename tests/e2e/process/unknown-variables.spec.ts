@@ -1,7 +1,7 @@
 import { run, type Finished } from "../../harness/child-process";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 
 const WARNING = /ignoring [^"]*QUORATE_TOKEN_TTL_MS[^"]*no such option/;
@@ -23,19 +23,19 @@ describe("a variable that sets no option gets a warning", () => {
     ["backup agent", (directory) => [`--target=${directory}`]],
     ["check watch-fanout", () => []],
   ])("from quorate %s", async (program, flags) => {
-    await using folder = await temporaryFolder("variables");
+    await using directory = await temporaryDirectory("variables");
     const words = program.replace("check", "check -o json").split(" ");
-    const { stdout, stderr } = await quorate(...words, ...flags(folder.path), ...NO_BROKER);
+    const { stdout, stderr } = await quorate(...words, ...flags(directory.path), ...NO_BROKER);
     expect(stdout + stderr).toMatch(WARNING);
     expect(stdout + stderr).not.toMatch(/QUORATE_LOG_LEVEL|QUORATE_USER/);
   });
 
   it("from quorate dev", async () => {
-    await using folder = await temporaryFolder("variables");
+    await using directory = await temporaryDirectory("variables");
     const { stderr } = await quorate(
       "dev",
       "--data-dir",
-      folder.path,
+      directory.path,
       ...["--nats-url", "nats://127.0.0.1:1"],
       "--client-urls",
       `http://127.0.0.1:${(await freePorts(1))[0]}`,

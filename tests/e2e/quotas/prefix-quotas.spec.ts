@@ -5,7 +5,7 @@ import { eventually } from "../../harness/eventually";
 import { HttpCaller, type HttpResponse } from "../../harness/http-caller";
 import { MemberCluster } from "../../harness/member-cluster";
 import { NatsCaller } from "../../harness/nats-caller";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 jest.setTimeout(120_000);
 
@@ -29,7 +29,7 @@ describe("the quotas of prefixes", () => {
     http.post("/v3/kv/put", { key: base64(key), value: base64(value) });
 
   beforeAll(async () => {
-    auditLog = join(owned.use(await temporaryFolder("quotas")).path, "audit.log");
+    auditLog = join(owned.use(await temporaryDirectory("quotas")).path, "audit.log");
     const flags = [
       "--max-txn-ops",
       "3000",

@@ -6,7 +6,7 @@ import { run, type Finished } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 jest.setTimeout(120_000);
 
@@ -44,7 +44,7 @@ describe("backups of a member whose users, quotas and key have changed", () => {
 
   beforeAll(async () => {
     members = owned.use(await MemberCluster.plan({ members: 1, flags: ["--bcrypt-cost=4"] }));
-    const { path } = owned.use(await temporaryFolder("exact"));
+    const { path } = owned.use(await temporaryDirectory("exact"));
     pathOf = (name) => join(path, name);
     ({ dataDir } = members.planOf("m1"));
     for (const key of ["old", "new"])

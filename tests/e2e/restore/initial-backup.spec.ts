@@ -6,12 +6,12 @@ import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 const key = Buffer.from("key");
 
 it("an initial member restores --initial-backup once, also after a wrong id, a forgotten flag and an interrupted attempt, and leaves out later backups only if it is told to", async () => {
-  await using store = await temporaryFolder("backups");
+  await using store = await temporaryDirectory("backups");
   await using members = await MemberCluster.plan({ members: 1 });
   const { address, dataDir } = members.planOf("m1");
   using stack = new DisposableStack();

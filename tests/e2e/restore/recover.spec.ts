@@ -63,9 +63,9 @@ describe("quorate recover", () => {
       const plan = cluster.planOf("m1");
       const probes = `--listen-metrics-urls=http://127.0.0.1:${(await freePorts(1))[0]}`;
       cluster.replan("m1", { ...plan, flags: [...plan.flags, probes] });
-      const folder = (name: string): string => cluster.planOf(name).dataDir;
+      const directory = (name: string): string => cluster.planOf(name).dataDir;
       const recover = (...flags: readonly string[]): Promise<Finished> =>
-        quorate("recover", "--data-dir", folder("m1"), ...flags);
+        quorate("recover", "--data-dir", directory("m1"), ...flags);
       cluster.startFounders();
       await cluster.leader();
       await ask(cluster, "m1", "kv/put", KEY);
@@ -84,7 +84,7 @@ describe("quorate recover", () => {
       const unasked = await recover();
       expect(unasked.stdout).toMatch(/m1 +revision 2, .*Could not be asked:.*May be lost: .* only m\d, m\d/s);
       expect(unasked).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("no terminal") });
-      expect(readdirSync(folder("m1")).filter((name) => /^(?:recover|former)/.test(name))).toEqual([]);
+      expect(readdirSync(directory("m1")).filter((name) => /^(?:recover|former)/.test(name))).toEqual([]);
 
       expect(await recover("--yes", `--bump-revision=${BUMP}`)).toMatchObject({ exitCode: 0, stderr: "" });
       const token = await eventually("a login", WITHIN, logIn);
@@ -106,7 +106,7 @@ describe("quorate recover", () => {
         const { members = [] } = await ask(cluster, "m1", "cluster/member/list", {}, token);
         return members.filter(({ isLearner }) => isLearner !== true).length === 3;
       });
-      for (const name of cluster.founders) expect(existsSync(join(folder(name), "former-1"))).toBe(false);
+      for (const name of cluster.founders) expect(existsSync(join(directory(name), "former-1"))).toBe(false);
     },
     240_000,
   );
@@ -115,14 +115,14 @@ describe("quorate recover", () => {
     "finds the encrypted backups that a stopped member remembers, and misses the voters afterwards",
     async () => {
       await using cluster = await MemberCluster.plan({ members: 3 });
-      const folder = (name: string): string => cluster.planOf(name).dataDir;
-      const [backups, key] = ["backups", "key"].map((name) => join(folder("m1"), "..", name)) as [
+      const directory = (name: string): string => cluster.planOf(name).dataDir;
+      const [backups, key] = ["backups", "key"].map((name) => join(directory("m1"), "..", name)) as [
         string,
         string,
       ];
       const recover = (...flags: readonly string[]) =>
-        quorate("recover", "--data-dir", folder("m1"), ...flags);
-      const doctor = () => quorate("doctor", "--data-dir", folder("m1"), "-w", "json");
+        quorate("recover", "--data-dir", directory("m1"), ...flags);
+      const doctor = () => quorate("doctor", "--data-dir", directory("m1"), "-w", "json");
       writeFileSync(key, "ab".repeat(32), { mode: 0o600 });
       cluster.startFounders();
       await cluster.leader();
@@ -130,7 +130,7 @@ describe("quorate recover", () => {
         "backup",
         "agent",
         "--data-dir",
-        folder("m2"),
+        directory("m2"),
         "--target",
         backups,
         "--encryption-key-file",
@@ -146,7 +146,7 @@ describe("quorate recover", () => {
         eventually(
           "a backup",
           WITHIN,
-          async () => (await quorate("backup", "now", "--data-dir", folder("m2"))).exitCode === 0,
+          async () => (await quorate("backup", "now", "--data-dir", directory("m2"))).exitCode === 0,
         );
       await backUp();
       const stale = `${backups}.stale`;
@@ -156,7 +156,7 @@ describe("quorate recover", () => {
       await eventually(
         "m1 to know of it",
         WITHIN,
-        () => readSources(folder("m1")).backups[0]?.revision === 2,
+        () => readSources(directory("m1")).backups[0]?.revision === 2,
       );
       await cluster.kill("m1");
       await eventually("a write", WITHIN, async () => (await ask(cluster, "m2", "kv/put", KEY)).header);
@@ -200,23 +200,23 @@ describe("quorate recover", () => {
     "takes a backup that is fuller than a stopped directory, and a member that waits without data joins it",
     async () => {
       await using cluster = await MemberCluster.plan({ members: 3 });
-      const folder = (name: string): string => cluster.planOf(name).dataDir;
-      const backups = join(folder("m1"), "../backups");
+      const directory = (name: string): string => cluster.planOf(name).dataDir;
+      const backups = join(directory("m1"), "../backups");
       cluster.startFounders();
       await cluster.leader();
       await cluster.stop("m1");
       await eventually("a write", WITHIN, async () => (await ask(cluster, "m2", "kv/put", KEY)).header);
       await ask(cluster, "m3", "kv/range", KEY);
-      expect(await quorate("backup", "now", "--data-dir", folder("m2"), "--target", backups)).toMatchObject({
+      expect(await quorate("backup", "now", "--data-dir", directory("m2"), "--target", backups)).toMatchObject({
         exitCode: 0,
       });
-      const words = ["recover", "--data-dir", folder("m1"), "--from", backups];
+      const words = ["recover", "--data-dir", directory("m1"), "--from", backups];
       expect((await quorate(...words, "--yes")).stderr).toContain("The cluster lives");
 
       await Promise.all([cluster.kill("m2"), cluster.kill("m3")]);
       await cluster.wipe("m2");
       cluster.start("m2");
-      const both = await quorate(...words, "--data-dir", folder("m3"), "--dry-run");
+      const both = await quorate(...words, "--data-dir", directory("m3"), "--dry-run");
       expect(both.stdout).toMatch(/The copy of m3 becomes the cluster.*dry run/s);
       expect(await quorate(...words, "--yes")).toMatchObject({
         exitCode: 0,
@@ -251,8 +251,8 @@ describe("quorate recover", () => {
       renameSync(dataDir, aside);
       renameSync(image, dataDir);
       await write("same", "x", "y", "z");
-      const folders = [aside, dataDir, `${dataDir}.typo`].flatMap((one) => ["--data-dir", one]);
-      const both = await quorate("recover", ...folders, "--dry-run");
+      const directories = [aside, dataDir, `${dataDir}.typo`].flatMap((one) => ["--data-dir", one]);
+      const both = await quorate("recover", ...directories, "--dry-run");
       expect(both.stdout).toContain("LOST: what m1:2 has beyond this copy: revisions 4 to 5.");
       expect(both.stdout).toMatch(/\.typo +it doesn't exist/);
       renameSync(aside, join(dataDir, "former-1"));

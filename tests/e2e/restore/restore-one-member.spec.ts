@@ -4,7 +4,7 @@ import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { NamedNodes } from "../../harness/named-nodes";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 jest.setTimeout(400_000);
 
@@ -16,7 +16,7 @@ const valueAt = async (client: EtcdClient) =>
 
 describe("after the loss of all disks", () => {
   it("members with TLS begin no empty cluster, refuse different restore points, and follow the one that is kept", async () => {
-    await using store = await temporaryFolder("backups");
+    await using store = await temporaryDirectory("backups");
     const flags = ["--backup-target", store.path, "--peer-auto-tls"];
     await using members = await MemberCluster.plan({ members: 3, isEncrypted: "peers", flags });
     using stack = new DisposableStack();

@@ -25,7 +25,7 @@ import { NamedNodes } from "../../harness/named-nodes";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { onLinuxAsRoot, smallFileSystem } from "../../harness/small-file-system";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { untilWritable } from "../../harness/until-writable";
 import { WriteLoad } from "../support/write-load";
 
@@ -137,7 +137,7 @@ describe("raft-nodes without ids in their flags", () => {
 
 // Goal: a cluster without any member left can be restored at any revision in its backups, and never partly.
 describe("a cluster that was destroyed", () => {
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let full: Manifest;
   let last: Manifest;
   /** A revision in the middle of the incremental backup. */
@@ -147,8 +147,8 @@ describe("a cluster that was destroyed", () => {
   let backups: string;
 
   beforeAll(async () => {
-    folder = await temporaryFolder("restore");
-    backups = join(folder.path, "backups");
+    directory = await temporaryDirectory("restore");
+    backups = join(directory.path, "backups");
     const store = await DirectoryBlobStore.open(backups);
     await using source = await QuorateCluster.start({ members: 3 });
     const repository = new BackupRepository({ cluster: source.name, key: undefined }, { store });
@@ -172,7 +172,7 @@ describe("a cluster that was destroyed", () => {
   }, 180_000);
 
   afterAll(async () => {
-    await folder?.[Symbol.asyncDispose]();
+    await directory?.[Symbol.asyncDispose]();
   });
 
   const restore = (dataDir: string, ...more: readonly string[]): Promise<Finished> =>
@@ -181,7 +181,7 @@ describe("a cluster that was destroyed", () => {
   it("is restored at a revision in the middle, with equal HashKV, leases and reads, and takes writes", async () => {
     expect(middle).toBeGreaterThan(full.revision);
     expect(middle).toBeLessThan(last.revision);
-    const place = await temporaryFolder("restored");
+    const place = await temporaryDirectory("restored");
     const made = await restore(
       join(place.path, "data"),
       "--layout",
@@ -195,7 +195,7 @@ describe("a cluster that was destroyed", () => {
       stdout: expect.stringContaining(`HashKV at revision ${middle}: ${expected.hash}`),
     });
 
-    await using cluster = await QuorateCluster.start({ members: 3, folder: place, keepData: true });
+    await using cluster = await QuorateCluster.start({ members: 3, directory: place, keepData: true });
     for (const at of [middle, middle - 5])
       expect((await hashAt(cluster.address(), at)).compactRevision).toBe(expected.compactRevision);
     expect(await hashAt(cluster.address(), middle)).toEqual(expected);
@@ -221,7 +221,7 @@ describe("a cluster that was destroyed", () => {
   }, 180_000);
 
   it("refuses watches and reads of earlier revisions after its revision was raised", async () => {
-    const place = await temporaryFolder("restored");
+    const place = await temporaryDirectory("restored");
     const alone = await restore(join(place.path, "data"), "--layout", "dev", "--bump-revision", "1000");
     expect(alone).toMatchObject({ exitCode: 2, stderr: expect.stringContaining("belong together") });
     const bump = ["--bump-revision", "1000", "--mark-compacted"];
@@ -229,7 +229,7 @@ describe("a cluster that was destroyed", () => {
       exitCode: 0,
     });
 
-    await using cluster = await QuorateCluster.start({ members: 3, folder: place, keepData: true });
+    await using cluster = await QuorateCluster.start({ members: 3, directory: place, keepData: true });
     const ahead = new EtcdWatch(cluster.address());
     ahead.create({ ...EVERYTHING, startRevision: last.revision + 500 });
     await eventually("the watcher to be told", { withinMs: 5000 }, () =>
@@ -293,14 +293,14 @@ describe("a cluster that was destroyed", () => {
         "--keep-revisions",
       );
       expect(made).toMatchObject({ exitCode: 0, stderr: "" });
-      await using cluster = await QuorateCluster.start({ members: 1, folder: place, keepData: true });
+      await using cluster = await QuorateCluster.start({ members: 1, directory: place, keepData: true });
       const { hash } = await hashAt(cluster.address(), full.revision);
       expect(hash).toBe(full.hashKv?.hash);
     }, 120_000);
   });
 
   it("is never restored over existing data, from corrupt backups, or partly", async () => {
-    const place = join(folder.path, "targets");
+    const place = join(directory.path, "targets");
     mkdirSync(join(place, "full"), { recursive: true });
     writeFileSync(join(place, "full", "file"), "somebody's");
     mkdirSync(join(place, "other"));
@@ -322,7 +322,7 @@ describe("a cluster that was destroyed", () => {
     const former = ["--layout", "raft-node", "--cluster-id", full.clusterId.toString(16), ...ids];
     await refuses(restore(join(place, "new"), ...former), "the former cluster");
 
-    const damaged = join(folder.path, "damaged");
+    const damaged = join(directory.path, "damaged");
     cpSync(backups, damaged, { recursive: true });
     const data = join(damaged, full.cluster, last.id, "data");
     writeFileSync(data, Buffer.alloc(200));

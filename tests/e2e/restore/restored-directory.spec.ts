@@ -38,10 +38,10 @@ describe("a directory that a snapshot was restored into", () => {
     cluster.startFounders();
     await cluster.leader();
     await etcdctl("snapshot", "save", snapshot, "--endpoints", address);
-    for (const { name, dataDir: folder } of cluster.plans) {
+    for (const { name, dataDir: directory } of cluster.plans) {
       await cluster.kill(name);
       await cluster.wipe(name);
-      await restore(name, folder);
+      await restore(name, directory);
     }
     const later = new Date(Date.now() + TWO_HOURS_MS);
     utimesSync(database, later, later);

@@ -7,7 +7,7 @@ import { KeptProcess } from "../../harness/supervised-process";
 import { MemberCluster } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { certificateShownTo, type Protocol } from "../../harness/tls-probe";
 import { RenewalLoad, type RenewalLoadOptions } from "./renewal-load";
 
@@ -97,8 +97,8 @@ async function renewEverything(scene: Scene): Promise<void> {
 describe("certificates, keys and CAs are renewed without a failed request or a lost event", () => {
   // Two brokers listen to each other themselves. The third member does it for its broker, because of a flag that nats-server doesn't know.
   it("by members that are a process each, which also find each other again", async () => {
-    await using folder = await temporaryFolder("renewal");
-    const issued = new IssuedCertificates(folder.path);
+    await using directory = await temporaryDirectory("renewal");
+    const issued = new IssuedCertificates(directory.path);
     await using members = await MemberCluster.plan({ members: 3, isEncrypted: true });
     const { founders, plans } = members;
     await issued.certs(
@@ -152,8 +152,8 @@ describe("certificates, keys and CAs are renewed without a failed request or a l
   }, 240_000);
 
   it("by services apart, with TLS to their broker", async () => {
-    await using folder = await temporaryFolder("renewal-apart");
-    const issued = new IssuedCertificates(folder.path);
+    await using directory = await temporaryDirectory("renewal-apart");
+    const issued = new IssuedCertificates(directory.path);
     await issued.certs(
       "create",
       "--member=broker=127.0.0.1",
@@ -162,7 +162,7 @@ describe("certificates, keys and CAs are renewed without a failed request or a l
     );
     const [clientPort = 0, brokerPort = 0] = await freePorts(2);
     const [address, natsUrl] = [`127.0.0.1:${clientPort}`, `tls://127.0.0.1:${brokerPort}`];
-    const config = join(folder.path, "broker.conf");
+    const config = join(directory.path, "broker.conf");
     const files = (["cert_file", "key_file", "ca_file"] as const).map((name, at) => {
       return `${name}: "${issued.ofMember("broker", ["server.crt", "server.key", "ca.crt"][at]!)}"`;
     });
@@ -173,7 +173,7 @@ describe("certificates, keys and CAs are renewed without a failed request or a l
     const { trustedCaFile, certFile, keyFile } = issued.copyFor("service").paths;
     const processes: KeptProcess[] = [];
     const serve = (name: string, command: readonly string[]): KeptProcess => {
-      const kept = new KeptProcess({ command, logPath: join(folder.path, `${name}.log`) });
+      const kept = new KeptProcess({ command, logPath: join(directory.path, `${name}.log`) });
       processes.unshift(kept);
       kept.start();
       return kept;
@@ -194,7 +194,7 @@ describe("certificates, keys and CAs are renewed without a failed request or a l
     try {
       const broker = serve("broker", ["nats-server", "-c", config]);
       for (const id of ["a1", "a2", "a3"]) {
-        const dataDir = join(folder.path, id);
+        const dataDir = join(directory.path, id);
         mkdirSync(dataDir);
         service(
           "raft-node",

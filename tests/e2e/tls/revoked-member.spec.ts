@@ -7,16 +7,16 @@ import { issueRevocations, type CertificatePair } from "@quorate/tls";
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { TestAuthority, writePair } from "../../harness/test-authority";
 
 const WAIT = { withinMs: 30_000, everyMs: 100 };
 
 // The revoked member never gets the list, so only the others can end its connections.
 it("a member whose certificate is revoked loses its direct connections, and the others go on", async () => {
-  await using folder = await temporaryFolder("revoked");
+  await using directory = await temporaryDirectory("revoked");
   await using cluster = await MemberCluster.plan({ members: 3, isEncrypted: "peers" });
-  const at = (name: string): string => join(folder.path, name);
+  const at = (name: string): string => join(directory.path, name);
   const authority = new TestAuthority("members", new TestAuthority("root"));
   const pairs = new Map(cluster.founders.map((name) => [name, authority.issue()]));
   const revoke = (name: string, ...revoked: readonly CertificatePair[]): void => {

@@ -9,7 +9,7 @@ import { MEMBER_OPTIONS } from "../../../services/member/src/options/member-opti
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { TestAuthority, writePair } from "../../harness/test-authority";
 import { certificateShownTo, patienceWithSilence, type Protocol } from "../../harness/tls-probe";
 
@@ -39,11 +39,11 @@ describe("TLS on every listener", () => {
   const revoked = authority.issue({ hosts: [ALLOWED] });
   const members: MemberCluster[] = [];
   const brokers: NatsServer[] = [];
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let listeners: Readonly<Record<string, Listener>>;
   let patience: Promise<readonly number[]>;
 
-  const at = (name: string): string => join(folder.path, name);
+  const at = (name: string): string => join(directory.path, name);
   const serverFiles = {
     get cert() {
       return at("cert");
@@ -54,7 +54,7 @@ describe("TLS on every listener", () => {
   };
 
   beforeAll(async () => {
-    folder = await temporaryFolder("tls");
+    directory = await temporaryDirectory("tls");
     writePair(serverFiles, authority.issue());
     writeFileSync(at("ca"), authority.pair.cert);
     writeFileSync(at("crl"), revocations(revoked));
@@ -110,7 +110,7 @@ describe("TLS on every listener", () => {
       ...members.map((each) => each[Symbol.asyncDispose]()),
       ...brokers.map((each) => each.stop()),
     ]);
-    await folder[Symbol.asyncDispose]();
+    await directory[Symbol.asyncDispose]();
   }, 30_000);
 
   async function startMember(

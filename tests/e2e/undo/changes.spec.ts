@@ -12,7 +12,7 @@ import { etcdProgram, EtcdServer } from "../../harness/etcd-server";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster, SMALL_BALLAST } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 jest.setTimeout(180_000);
 
@@ -38,7 +38,7 @@ describe("quorate changes", () => {
   const owned = new AsyncDisposableStack();
   let members: MemberCluster;
   let client: QuorateClient;
-  let folder: string;
+  let directory: string;
   let atBroker: string[];
   let atAddress: string[];
 
@@ -47,7 +47,7 @@ describe("quorate changes", () => {
     members.startFounders();
     const { natsUrl, dataDir, address } = members.planOf(await members.leader());
     client = owned.use(await QuorateClient.connect({ servers: natsUrl, cluster: members.name }));
-    folder = owned.use(await temporaryFolder("changes")).path;
+    directory = owned.use(await temporaryDirectory("changes")).path;
     atBroker = ["--data-dir", dataDir];
     atAddress = ["--endpoints", address];
   });
@@ -188,7 +188,7 @@ describe("quorate changes", () => {
         /^rev 4 {2}ConfigMap shop\/flags {2}modified\n {4}data.entry: old -> new\nTo go back .* --as-of 3 /,
       );
       expect(stderr).toMatch(/have no times[^]*up to revision 3 is compacted/);
-      expect(await quorate("changes", "--from", folder, "--endpoints", address)).toMatchObject({
+      expect(await quorate("changes", "--from", directory, "--endpoints", address)).toMatchObject({
         exitCode: 1,
         stderr: expect.stringContaining("takes the file of one snapshot"),
       });
@@ -198,7 +198,7 @@ describe("quorate changes", () => {
   );
 
   it("reads what is compacted from several chains of backups, and shows as a gap what they lack", async () => {
-    const target = join(folder, "backups");
+    const target = join(directory, "backups");
     const prng = seededPrng(1);
     const values = new Map<string, string>();
     const expected: Line[] = [];
@@ -277,7 +277,7 @@ describe("quorate changes", () => {
   });
 
   it("shows after a restore the past before it, but not the writes that it has given up", async () => {
-    const target = join(folder, "source");
+    const target = join(directory, "source");
     const backUp = () => quorate("backup", "now", ...atBroker, "--target", target);
     await backUp();
     const created = await put("restored", "first");

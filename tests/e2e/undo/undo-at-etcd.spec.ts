@@ -9,7 +9,7 @@ import { EtcdClient } from "../../harness/etcd-client";
 import { EtcdServer, etcdProgram } from "../../harness/etcd-server";
 import { saveSnapshot } from "../../harness/etcd-snapshot";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { writeCertificates } from "../../harness/kubeadm-members";
 
 jest.setTimeout(120_000);
@@ -64,7 +64,7 @@ class Store {
   "an undo at %s",
   (program) => {
     const owned = new AsyncDisposableStack();
-    let folder: string;
+    let directory: string;
     let own: Store;
 
     async function started(
@@ -79,9 +79,9 @@ class Store {
     }
 
     beforeAll(async () => {
-      folder = owned.use(await temporaryFolder("undo")).path;
-      writeCertificates(folder, new TestAuthority("etcd-ca"));
-      own = await started({ certificates: folder });
+      directory = owned.use(await temporaryDirectory("undo")).path;
+      writeCertificates(directory, new TestAuthority("etcd-ca"));
+      own = await started({ certificates: directory });
       await own.put("/registry/namespaces/kube-system", objectText("Namespace", "own"));
     });
     afterAll(() => owned.disposeAsync());
@@ -97,7 +97,7 @@ class Store {
       const event = Buffer.from("/registry/events/shop/e");
       await own.client.put({ key: event, value: Buffer.from(objectText("Event", "e")), lease });
       await own.put("/registry/secrets/shop/db", secret("first password"));
-      const asked = ["--kubernetes-namespace", "shop", "--from", await own.save(join(folder, "shop.zip"))];
+      const asked = ["--kubernetes-namespace", "shop", "--from", await own.save(join(directory, "shop.zip"))];
       await own.client.deleteRange({ key: Buffer.from("/registry/c"), rangeEnd: Buffer.from("/registry/f") });
       await own.put("/registry/secrets/shop/db", secret("second password"));
       await own.compact();
@@ -156,7 +156,7 @@ class Store {
     it("takes an earlier revision of the snapshot, and says that etcd has no times", async () => {
       const revision = await own.put("mode", "first");
       await own.put("mode", "second");
-      const from = ["mode", "--from", await own.save(join(folder, "mode.db"))];
+      const from = ["mode", "--from", await own.save(join(directory, "mode.db"))];
       await own.compact();
       expect(await own.undelete(...from, "--as-of", `${revision}`, "--yes")).toMatchObject({ exitCode: 0 });
       expect(await own.valueOf("mode")).toBe("first");
@@ -174,10 +174,10 @@ class Store {
 
     it("takes a snapshot from before a restore, but none of a clone or of another Kubernetes", async () => {
       await own.put("kept", "old");
-      const common = await own.save(join(folder, "common.db"));
+      const common = await own.save(join(directory, "common.db"));
       const restored = await started({ snapshot: common });
       for (const store of [own, restored]) await store.put("forked", store === own ? "here" : "there");
-      const ofClone = await restored.save(join(folder, "clone.db"));
+      const ofClone = await restored.save(join(directory, "clone.db"));
       await restored.put("kept", "new");
       for (const store of [own, restored]) await store.compact();
       expect(await restored.undelete("kept", "--from", common, "--yes")).toMatchObject({ exitCode: 0 });
@@ -185,7 +185,7 @@ class Store {
 
       const stranger = await started();
       await stranger.put("/registry/namespaces/kube-system", objectText("Namespace", "other"));
-      for (const file of [ofClone, await stranger.save(join(folder, "stranger.db"))])
+      for (const file of [ofClone, await stranger.save(join(directory, "stranger.db"))])
         // The clones differ only in another key, which is not among the first of the store.
         expect(await own.undelete("kept", "--from", file, "--yes")).toMatchObject({
           exitCode: 1,
@@ -195,8 +195,8 @@ class Store {
     });
 
     it("refuses a file that is corrupt or cut short", async () => {
-      const zipped = await readFile(await own.save(join(folder, "whole.zip")));
-      const plain = await readFile(join(folder, "whole"));
+      const zipped = await readFile(await own.save(join(directory, "whole.zip")));
+      const plain = await readFile(join(directory, "whole"));
       const files = [
         plain.with(20_000, plain[20_000]! ^ 1),
         plain.subarray(0, -32),
@@ -205,8 +205,8 @@ class Store {
         "",
       ];
       for (const bytes of files) {
-        await writeFile(join(folder, "bad"), bytes);
-        expect(await own.undelete("--prefix", "", "--from", join(folder, "bad"))).toMatchObject({
+        await writeFile(join(directory, "bad"), bytes);
+        expect(await own.undelete("--prefix", "", "--from", join(directory, "bad"))).toMatchObject({
           exitCode: 1,
           stderr: expect.stringMatching(/^Error: (Cannot read the snapshot|.* is corrupt).*\n$/),
         });

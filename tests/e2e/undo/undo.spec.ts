@@ -5,7 +5,7 @@ import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 jest.setTimeout(120_000);
 
@@ -14,7 +14,7 @@ describe("an undo", () => {
   const owned = new AsyncDisposableStack();
   let own: MemberCluster;
   let client: EtcdClient;
-  let folder: string;
+  let directory: string;
 
   async function started(): Promise<[MemberCluster, EtcdClient]> {
     const members = owned.use(await MemberCluster.plan({ members: 1 }));
@@ -28,7 +28,7 @@ describe("an undo", () => {
 
   beforeAll(async () => {
     [own, client] = await started();
-    folder = owned.use(await temporaryFolder("undo")).path;
+    directory = owned.use(await temporaryDirectory("undo")).path;
   });
   afterAll(() => owned.disposeAsync());
 
@@ -37,7 +37,7 @@ describe("an undo", () => {
   const undelete = (...words: string[]) =>
     quorate("undelete", "--data-dir", own.planOf("m1").dataDir, ...words);
   const backUp = (members: MemberCluster, target: string) =>
-    quorate("backup", "now", "--data-dir", members.planOf("m1").dataDir, "--target", join(folder, target));
+    quorate("backup", "now", "--data-dir", members.planOf("m1").dataDir, "--target", join(directory, target));
   const put = async (key: string, value: string, into = client): Promise<number> =>
     Number((await into.put({ key: Buffer.from(key), value: Buffer.from(value) })).header!.revision);
   const get = async (key: string) => (await client.range({ key: Buffer.from(key) })).kvs![0];
@@ -118,7 +118,7 @@ describe("an undo", () => {
     await remove("app/token");
     const time = await distinctTime();
     await client.compact({ revision: await put("app/mode", "wrong") });
-    const asOf = ["--prefix", "app/", "--as-of", time, "--from", join(folder, "early")];
+    const asOf = ["--prefix", "app/", "--as-of", time, "--from", join(directory, "early")];
     const refused = await undelete(...asOf, "--yes");
     expect(refused).toMatchObject({ exitCode: 1, stdout: "" });
     expect([await valueOf("app/mode"), await valueOf("app/password")]).toEqual(["wrong", "second"]);
@@ -154,7 +154,7 @@ describe("an undo", () => {
     expect(await undelete(...asOf, "--yes", "--plan", JSON.parse(plan.stdout).plan)).toMatchObject({
       stderr: expect.stringContaining("That plan was made for other keys") as string,
     });
-    const words = ["foreign", "--from", join(folder, "foreign"), "--cluster-of", stranger.name, "--yes"];
+    const words = ["foreign", "--from", join(directory, "foreign"), "--cluster-of", stranger.name, "--yes"];
     const refused = await undelete(...words);
     expect([refused.exitCode, await valueOf("foreign")]).toEqual([1, "missing"]);
     await undelete(...words, "--history", /give --history ([\w-]+)/.exec(refused.stderr)![1]!);
@@ -164,7 +164,7 @@ describe("an undo", () => {
   it("reads a restored cluster's source, but only up to the state from which it was made", async () => {
     await put("copy/shared", "value");
     await backUp(own, "source");
-    const [from, { dataDir }] = [["--from", join(folder, "source")], own.planOf("m1")];
+    const [from, { dataDir }] = [["--from", join(directory, "source")], own.planOf("m1")];
     const backup = /\S+-full-\w+/.exec((await quorate("backup", "list", ...from)).stdout)![0];
     await put("copy/later", "value");
     await backUp(own, "source");

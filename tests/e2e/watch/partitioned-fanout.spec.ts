@@ -6,7 +6,7 @@ import { KeptProcess } from "../../harness/supervised-process";
 import { LinkedBrokers } from "../../harness/linked-brokers";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 const SOON = { withinMs: 60_000, everyMs: 200 };
 const KEY = btoa("k");
@@ -20,7 +20,7 @@ describe("a fan-out that is cut off from the leader", () => {
   const owned = new AsyncDisposableStack();
   const processes = new Map<string, { readonly kept: KeptProcess; readonly pages: HttpCaller }>();
   let brokers: LinkedBrokers;
-  let folder: string;
+  let directory: string;
   let gateway: string;
 
   async function start(
@@ -34,7 +34,7 @@ describe("a fan-out that is cut off from the leader", () => {
       ...[nodeExecutable, serviceMain(service), `--name=${name}`, "--cluster=cut"],
       ...[`--nats-url=${brokers.brokers[broker]!.url}`, `--listen-metrics-urls=http://${address}`, ...flags],
     ];
-    const kept = new KeptProcess({ command, logPath: join(folder, `${name}.log`) });
+    const kept = new KeptProcess({ command, logPath: join(directory, `${name}.log`) });
     owned.defer(() => kept.kill());
     kept.start();
     processes.set(name, { kept, pages: new HttpCaller(address) });
@@ -59,8 +59,8 @@ describe("a fan-out that is cut off from the leader", () => {
   }
 
   beforeAll(async () => {
-    folder = owned.use(await temporaryFolder("cut-off-fanout")).path;
-    brokers = owned.use(await LinkedBrokers.start(3, folder, folder));
+    directory = owned.use(await temporaryDirectory("cut-off-fanout")).path;
+    brokers = owned.use(await LinkedBrokers.start(3, directory, directory));
     gateway = `127.0.0.1:${(await freePorts(1))[0]}`;
     for (const [name, broker] of [
       ["n1", 0],
@@ -71,7 +71,7 @@ describe("a fan-out that is cut off from the leader", () => {
         "raft-node",
         name,
         broker,
-        ...[`--member-id=${name.replace("n", "a")}`, "--cluster-id=c1", `--data-dir=${join(folder, name)}`],
+        ...[`--member-id=${name.replace("n", "a")}`, "--cluster-id=c1", `--data-dir=${join(directory, name)}`],
         ...["--initial-cluster=n1=a1,n2=a2,n3=a3", "--initial-cluster-state=new"],
         ...["--ballast-bytes=0", "--direct-connections=off"],
       );

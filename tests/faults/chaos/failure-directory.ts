@@ -20,18 +20,18 @@ export function keepFailure(failure: {
 }): string {
   const { cluster, run, journal, problems, command } = failure;
   const parent = process.env["QUORATE_CHAOS"] ?? join(tmpdir(), "quorate-chaos");
-  const folder = join(parent, new Date().toISOString().replaceAll(/[:.]/g, "-"));
-  mkdirSync(folder, { recursive: true });
-  cpSync(cluster.dataDir, join(folder, "cluster"), {
+  const directory = join(parent, new Date().toISOString().replaceAll(/[:.]/g, "-"));
+  mkdirSync(directory, { recursive: true });
+  cpSync(cluster.dataDir, join(directory, "cluster"), {
     recursive: true,
     // Sockets can't be copied.
     filter: (path) => !path.endsWith(".sock"),
     errorOnExist: false,
   });
-  writeFileSync(join(folder, "journal.txt"), `${journal.join("\n")}\n`);
+  writeFileSync(join(directory, "journal.txt"), `${journal.join("\n")}\n`);
   const check =
-    run === undefined ? "" : `node tests/dist/consistency/checkers/check-history.js ${folder}/history.jsonl\n`;
-  writeFileSync(join(folder, "README.txt"), `${problems.join("\n")}\n\n${command}\n${check}`);
-  if (run !== undefined) writeFileSync(join(folder, "history.jsonl"), historyLines(run));
-  return folder;
+    run === undefined ? "" : `node tests/dist/consistency/checkers/check-history.js ${directory}/history.jsonl\n`;
+  writeFileSync(join(directory, "README.txt"), `${problems.join("\n")}\n\n${command}\n${check}`);
+  if (run !== undefined) writeFileSync(join(directory, "history.jsonl"), historyLines(run));
+  return directory;
 }

@@ -26,17 +26,17 @@ export class ChartCluster extends ContainerCluster {
 
   private constructor(
     networks: ClusterNetworks,
-    private readonly folder: string,
+    private readonly directory: string,
   ) {
     super(NAME, networks, { gateways: [], brokerUrls: [] });
   }
 
-  /** @param folder For the ConfigMap and the Secret. */
-  static async create(folder: string): Promise<ChartCluster> {
+  /** @param directory For the ConfigMap and the Secret. */
+  static async create(directory: string): Promise<ChartCluster> {
     const authority = new TestAuthority("members");
     const { cert, key } = authority.issue({ hosts: [`*.${DOMAIN}`] });
-    mount(join(folder, "peer-tls"), { "tls.crt": cert, "tls.key": key, "ca.crt": authority.pair.cert });
-    return new ChartCluster(await ClusterNetworks.create(NAME), folder);
+    mount(join(directory, "peer-tls"), { "tls.crt": cert, "tls.key": key, "ca.crt": authority.pair.cert });
+    return new ChartCluster(await ClusterNetworks.create(NAME), directory);
   }
 
   /** As `helm upgrade --install`. Pods come and go all at once, and claims are kept. Returns once all pods are ready. */
@@ -48,7 +48,7 @@ export class ChartCluster extends ContainerCluster {
     this.#set = set;
     for (const { name, configMap } of set.volumes) {
       const files = manifests.find(({ metadata }) => metadata.name === configMap?.name)?.data;
-      if (files !== undefined) mount(join(this.folder, name), files);
+      if (files !== undefined) mount(join(this.directory, name), files);
     }
     const wanted = Array.from({ length: set.replicas }, (_, at) => `${set.name}-${at}`);
     const ending = this.members.filter((name) => !wanted.includes(name));
@@ -88,9 +88,9 @@ export class ChartCluster extends ContainerCluster {
         image: QUORATE_IMAGE,
         ...startOf(member!, name),
         ports: named.map(({ containerPort }, at) => [containerPort, free[at]!]),
-        folders: volumeMounts
-          .filter((volume) => readdirSync(this.folder).includes(volume.name))
-          .map((volume) => [join(this.folder, volume.name), volume.mountPath]),
+        directories: volumeMounts
+          .filter((volume) => readdirSync(this.directory).includes(volume.name))
+          .map((volume) => [join(this.directory, volume.name), volume.mountPath]),
         keepsData: true,
         isDeployed: true,
       },
@@ -108,14 +108,14 @@ export class ChartCluster extends ContainerCluster {
 }
 
 /** Makes a directory hold these files, for any user. Like a kubelet, it replaces each file at once. */
-function mount(folder: string, files: Readonly<Record<string, string>>): void {
-  mkdirSync(folder, { recursive: true });
-  chmodSync(folder, 0o755);
-  for (const name of readdirSync(folder)) if (!(name in files)) rmSync(join(folder, name));
+function mount(directory: string, files: Readonly<Record<string, string>>): void {
+  mkdirSync(directory, { recursive: true });
+  chmodSync(directory, 0o755);
+  for (const name of readdirSync(directory)) if (!(name in files)) rmSync(join(directory, name));
   for (const [name, text] of Object.entries(files)) {
-    const next = join(folder, "next");
+    const next = join(directory, "next");
     writeFileSync(next, text);
     chmodSync(next, 0o644);
-    renameSync(next, join(folder, name));
+    renameSync(next, join(directory, name));
   }
 }

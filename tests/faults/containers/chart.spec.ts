@@ -1,6 +1,6 @@
 import { WriteLoad } from "../../e2e/support/write-load";
 import { EtcdClient } from "../../harness/etcd-client";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { hangBroker, loseVolume } from "./permanent-faults";
 import { ChartCluster } from "./chart-cluster";
 import { checkSetUp, skippedBecause } from "./docker-access";
@@ -15,15 +15,15 @@ const pod = (ordinal: number): string => `demo-quorate-${ordinal}`;
 // Goal: the chart's pods heal and scale with nobody's help, and lose nothing. Method: they run as containers, with the chart's
 // commands, files and probes, while a client writes. The tests build on each other.
 (skippedBecause() === undefined ? describe : describe.skip)("the chart's pods in containers", () => {
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let cluster: ChartCluster;
   let client: EtcdClient;
   let load: WriteLoad;
 
   beforeAll(async () => {
     checkSetUp();
-    folder = await temporaryFolder("chart");
-    cluster = await ChartCluster.create(folder.path);
+    directory = await temporaryDirectory("chart");
+    cluster = await ChartCluster.create(directory.path);
     await orKeepEvidence(cluster, () => cluster.apply({ settings }));
     await cluster.untilAllVote();
     client = new EtcdClient({ address: cluster.address(pod(0)), deadlineMs: 5000 });
@@ -34,7 +34,7 @@ const pod = (ordinal: number): string => `demo-quorate-${ordinal}`;
     await load?.stop();
     client?.close();
     await cluster?.[Symbol.asyncDispose]();
-    await folder?.[Symbol.asyncDispose]();
+    await directory?.[Symbol.asyncDispose]();
   }, 60_000);
 
   const step = (what: string, act: () => Promise<unknown>): void =>

@@ -17,7 +17,7 @@ export interface ContainerPlan {
   /** Files to copy into the container: from, to. */
   readonly files?: readonly (readonly [source: string, target: string])[];
   /** Directories that it may read, and whose changes it sees: from, to. */
-  readonly folders?: readonly (readonly [source: string, target: string])[];
+  readonly directories?: readonly (readonly [source: string, target: string])[];
   readonly environment?: Readonly<Record<string, string>>;
   /** Its host name, if that is not `name`. */
   readonly host?: string;
@@ -61,7 +61,7 @@ export class ClusterContainer {
   /** Creates and starts the container. It may not serve yet. */
   async create(): Promise<void> {
     const { name, image, command, ports = [], keepsData = false, files = [] } = this.plan;
-    const { folders = [], environment = {}, host = name, isDeployed = false } = this.plan;
+    const { directories = [], environment = {}, host = name, isDeployed = false } = this.plan;
     const networks = this.networks;
     const container = new (class extends GenericContainer {
       // Connected before the start, so that the process finds the others at its first attempt.
@@ -93,7 +93,7 @@ export class ClusterContainer {
       .withCopyFilesToContainer(files.map(([source, target]) => ({ source, target, mode: 0o644 })))
       .withBindMounts([
         ...(keepsData ? [{ source: await this.#volume(), target: "/data" }] : []),
-        ...folders.map(([source, target]) => ({ source, target, mode: "ro" as const })),
+        ...directories.map(([source, target]) => ({ source, target, mode: "ro" as const })),
       ]);
     this.#started = await container.start();
     this.#isCutOff = false;

@@ -43,6 +43,6 @@ export function whatIsMissing(): string | undefined {
 /** The path of an administrator's program, which may be missing from a user's PATH. */
 export function programOf(name: string): string | undefined {
   return [...(process.env["PATH"] ?? "").split(":"), "/usr/sbin", "/sbin"]
-    .map((folder) => `${folder}/${name}`)
+    .map((directory) => `${directory}/${name}`)
     .find((path) => path !== `/${name}` && existsSync(path));
 }

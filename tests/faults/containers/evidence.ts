@@ -40,17 +40,17 @@ async function keepEvidence(
   journal: readonly string[],
 ): Promise<string> {
   const parent = process.env["QUORATE_CONTAINERS_EVIDENCE"] ?? join(tmpdir(), "quorate-containers");
-  const folder = join(parent, `${cluster.name}-${new Date().toISOString().replaceAll(/[:.]/g, "-")}`);
-  mkdirSync(folder, { recursive: true });
-  writeFileSync(join(folder, "journal.txt"), `${journal.join("\n")}\n`);
+  const directory = join(parent, `${cluster.name}-${new Date().toISOString().replaceAll(/[:.]/g, "-")}`);
+  mkdirSync(directory, { recursive: true });
+  writeFileSync(join(directory, "journal.txt"), `${journal.join("\n")}\n`);
   const shown: string[] = [];
   for (const container of cluster.containers) {
     const log = await container.logs().catch((error: unknown) => `no logs: ${String(error)}`);
-    writeFileSync(join(folder, `${container.name}.log`), log);
+    writeFileSync(join(directory, `${container.name}.log`), log);
     const lines = log.trimEnd().split("\n").slice(-LINES_SHOWN);
     // Clients inside print their whole history, which is too long for a message.
     if (container.name !== "clients") shown.push(`-- last lines of ${container.name}`, ...lines);
   }
   const check = keepHistory({ ...EMPTY_RUN, ...run });
-  return [...shown, `All logs are in ${folder}; the history so far: ${check}`].join("\n");
+  return [...shown, `All logs are in ${directory}; the history so far: ${check}`].join("\n");
 }

@@ -18,13 +18,13 @@ const RUN_WITHIN_MS = 60_000;
 export class InsideClients {
   private constructor(private readonly container: ClusterContainer) {}
 
-  /** @param folder For the bundled program. @throws {NotInTimeError} The clients get no responses. */
+  /** @param directory For the bundled program. @throws {NotInTimeError} The clients get no responses. */
   static async start(
     cluster: ContainerCluster,
     settings: Omit<InsideSettings, keyof ContainerCluster["inside"] | "cluster">,
-    folder: string,
+    directory: string,
   ): Promise<InsideClients> {
-    const program = join(folder, "inside-client.js");
+    const program = join(directory, "inside-client.js");
     await succeed(join(repositoryRoot, "node_modules/.bin/esbuild"), [
       join(repositoryRoot, "tests/dist/faults/containers/inside-client.js"),
       ...["--bundle", "--platform=node", "--target=node26", "--log-level=warning", `--outfile=${program}`],

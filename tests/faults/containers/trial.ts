@@ -9,7 +9,7 @@ import type { RecordedRun } from "../../consistency/checkers/recorded-run";
 import { CALL_TIMEOUT_MS, RoundLoads, type Workload } from "../chaos/round-loads";
 import { eventually } from "../../harness/eventually";
 import { settledMemberStates } from "../../harness/member-states";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { ClusterHistory } from "../../consistency/workloads/cluster-history";
 import type { ContainerCluster } from "./container-cluster";
 import type { Fault } from "./faults";
@@ -50,7 +50,7 @@ export class Trial implements AsyncDisposable {
   private constructor(
     private readonly options: TrialOptions,
     readonly cluster: ContainerCluster,
-    private readonly folder: TemporaryFolder,
+    private readonly directory: TemporaryDirectory,
     private readonly history: ClusterHistory,
     private readonly loads: RoundLoads,
     private readonly inside: InsideClients,
@@ -59,13 +59,13 @@ export class Trial implements AsyncDisposable {
   /** @param cluster A new one. */
   static async start(options: TrialOptions, cluster: ContainerCluster): Promise<Trial> {
     const { title, seed, workloads } = options;
-    const folder = await temporaryFolder("containers");
+    const directory = await temporaryDirectory("containers");
     const history = await ClusterHistory.start({ title, seed, timeoutMs: CALL_TIMEOUT_MS }, cluster);
     history.adopt(INSIDE.prefix);
     const load = { ...INSIDE, seed: seed + 2, timeoutMs: CALL_TIMEOUT_MS };
-    const inside = await InsideClients.start(cluster, load, folder.path);
+    const inside = await InsideClients.start(cluster, load, directory.path);
     const loads = await RoundLoads.start(workloads, { cluster, history, prng: seededPrng(seed + 1) });
-    return new Trial(options, cluster, folder, history, loads, inside);
+    return new Trial(options, cluster, directory, history, loads, inside);
   }
 
   /** Plays a fault. Clients must be served during it, or not, as the fault says, and again after it. */
@@ -134,7 +134,7 @@ export class Trial implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.loads.abandon();
     await this.history[Symbol.asyncDispose]();
-    await this.folder[Symbol.asyncDispose]();
+    await this.directory[Symbol.asyncDispose]();
   }
 
   /** Messages from before the end of the fault may still name the former leader for a moment. */

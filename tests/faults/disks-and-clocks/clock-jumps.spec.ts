@@ -7,7 +7,7 @@ import { inheritedEnvironment, killAndWait } from "../../harness/child-process";
 import { clockEnvironment, setClock } from "../../harness/clock-jumps";
 import { describeWithPreloading } from "../../harness/preloaded-library";
 import { nodeExecutable } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 /** A program that answers each line with its wall clock, and after 1 ms with a monotonic clock. */
 const PROGRAM = `
@@ -20,8 +20,8 @@ const NEAR_MS = 10_000;
 
 describeWithPreloading("a wall clock that is set", () => {
   it("changes only in its own process, and leaves monotonic clocks and timers alone", async () => {
-    await using folder = await temporaryFolder("clocks");
-    const clock = join(folder.path, "clocks", "of a process");
+    await using directory = await temporaryDirectory("clocks");
+    const clock = join(directory.path, "clocks", "of a process");
     const environment = { ...inheritedEnvironment(), ...clockEnvironment(clock) };
     const child = spawn(nodeExecutable, ["-e", PROGRAM], {
       env: environment,

@@ -20,7 +20,7 @@ import { eventually } from "../../harness/eventually";
 import { losePower } from "../../harness/power-loss";
 import { describeWithPreloading } from "../../harness/preloaded-library";
 import { nodeExecutable, repositoryRoot } from "../../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import type { Step } from "./writer";
 
 const withinMs = 10_000;
@@ -257,21 +257,21 @@ describeWithPreloading("a faulty disk", () => {
 
 /** A new disk for each test, with processes that use it. */
 function useDisks() {
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let disks = 0;
   beforeAll(async () => {
-    folder = await temporaryFolder("shim");
-    mkdirSync(join(folder.path, "root"));
+    directory = await temporaryDirectory("shim");
+    mkdirSync(join(directory.path, "root"));
   });
-  afterAll(() => folder[Symbol.asyncDispose]());
-  const disk = (): string => join(folder.path, "root", `disk${disks}`);
+  afterAll(() => directory[Symbol.asyncDispose]());
+  const disk = (): string => join(directory.path, "root", `disk${disks}`);
   beforeEach(() => {
     disks += 1;
     mkdirSync(disk());
   });
   return {
     disk,
-    start: () => new Writer(join(folder.path, "root"), disk()),
+    start: () => new Writer(join(directory.path, "root"), disk()),
     /** The contents of all files, by path. */
     contents: () =>
       Object.fromEntries(

@@ -44,11 +44,11 @@ function perform(step: Step): void {
     case "folder":
       return void fs.mkdirSync(path);
     case "sync-folder": {
-      const folder = fs.openSync(path, "r");
+      const directory = fs.openSync(path, "r");
       try {
-        return fs.fsyncSync(folder);
+        return fs.fsyncSync(directory);
       } finally {
-        fs.closeSync(folder);
+        fs.closeSync(directory);
       }
     }
   }

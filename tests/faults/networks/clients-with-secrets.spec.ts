@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { listApplications, writeNewCredentials } from "@quorate/broker";
 import { nodeExecutable } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { TestAuthority, writePair } from "../../harness/test-authority";
 import { describeWithNetwork, TestNetwork } from "./test-network";
 
@@ -10,12 +10,12 @@ describeWithNetwork("a NATS client with a secret", () => {
   it.each(["nats", "tls"])(
     "moves large values at 1 Mbit/s, and may be busy for ten seconds, over %s://",
     async (scheme) => {
-      await using folder = await temporaryFolder("secrets");
-      const path = (name: string): string => join(folder.path, name);
+      await using directory = await temporaryDirectory("secrets");
+      const path = (name: string): string => join(directory.path, name);
       const [secret, ca, cert, key] = [path("client-app.nkey"), path("ca"), path("cert"), path("key")];
       const authority = new TestAuthority("ca");
       writeNewCredentials(secret);
-      listApplications(folder.path, ["client-app"], []);
+      listApplications(directory.path, ["client-app"], []);
       writeFileSync(ca, authority.pair.cert);
       writePair({ cert, key }, authority.issue({ commonName: "m1", hosts: ["m1"] }));
       await using network = await TestNetwork.create();
@@ -25,7 +25,7 @@ describeWithNetwork("a NATS client with a secret", () => {
       member.startMember(
         "10.9.0.1",
         ...["--initial-cluster", "m1=http://10.9.0.1:2380", "--initial-cluster-token", "far"],
-        ...["--listen-nats-url", `${scheme}://0.0.0.0:4222`, "--nats-clients", folder.path],
+        ...["--listen-nats-url", `${scheme}://0.0.0.0:4222`, "--nats-clients", directory.path],
         ...["--cert-file", cert, "--key-file", key],
       );
       await member.serves();
@@ -51,16 +51,16 @@ describeWithNetwork("a NATS client with a secret", () => {
   ])(
     "learns all addresses of a member with %s",
     async (_what, command) => {
-      await using folder = await temporaryFolder("secrets");
-      writeNewCredentials(join(folder.path, "client-app.nkey"));
-      listApplications(folder.path, ["client-app"], []);
+      await using directory = await temporaryDirectory("secrets");
+      writeNewCredentials(join(directory.path, "client-app.nkey"));
+      listApplications(directory.path, ["client-app"], []);
       await using network = await TestNetwork.create();
       const member = await network.addHost("m1", "10.9.0.1/24");
       await member.shell(command);
       const other = await network.addHost("m2", "10.9.0.2/24");
       const flags = [
         ...["--initial-cluster", "m1=http://10.9.0.1:2380,m2=http://10.9.0.2:2380"],
-        ...["--listen-nats-url", "nats://0.0.0.0:4222", "--nats-clients", folder.path],
+        ...["--listen-nats-url", "nats://0.0.0.0:4222", "--nats-clients", directory.path],
       ];
       member.startMember("10.9.0.1", ...flags);
       other.startMember("10.9.0.2", ...flags);

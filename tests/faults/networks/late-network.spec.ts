@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { SMALL_BALLAST } from "../../harness/member-cluster";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { describeWithNetwork, TestNetwork } from "./test-network";
 
 /** deployment/systemd.spec.ts shows that the units restart a process after this exit code. */
@@ -11,16 +11,16 @@ const RESTARTED = 64;
 
 describeWithNetwork("a member whose DNS and address come late", () => {
   it("exits to be restarted, and then finds its SRV records in a search domain, as etcdctl does", async () => {
-    await using folder = await temporaryFolder("late-network");
+    await using directory = await temporaryDirectory("late-network");
     await using network = await TestNetwork.create();
     const host = await network.addHost("m1", "10.9.0.1/24");
     await network.setNames({ "m1.test": "10.9.0.2" });
-    const resolver = join(folder.path, "resolv.conf");
+    const resolver = join(directory.path, "resolv.conf");
     await writeFile(resolver, "nameserver 127.0.0.1\nsearch other.test site.test\n");
     await host.shell(`mount --bind ${resolver} /etc/resolv.conf`);
     const member = [
       ...[nodeExecutable, serviceMain("quorate"), "member", ...SMALL_BALLAST, "--name=m1"],
-      `--data-dir=${join(folder.path, "m1")}`,
+      `--data-dir=${join(directory.path, "m1")}`,
       "--discovery-srv=store",
       "--listen-peer-urls=http://10.9.0.2:2380",
       "--listen-client-urls=http://0.0.0.0:2379",

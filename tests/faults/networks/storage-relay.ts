@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
 
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import type { Host } from "./test-network";
 
 /** Lets a host of a test network stand for an S3 server that runs on this machine's loopback address. */
@@ -17,8 +17,8 @@ export interface StorageRelay extends AsyncDisposable {
 
 /** The host listens at port 9000. A Unix socket leads out of its network, because a route would change that of the machine. */
 export async function relayStorage(host: Host, endpoint: string): Promise<StorageRelay> {
-  const folder = await temporaryFolder("relay");
-  const path = join(folder.path, "socket");
+  const directory = await temporaryDirectory("relay");
+  const path = join(directory.path, "socket");
   const sockets = new Set<Socket>();
   const server = createServer((client) => {
     const storage = connect({ host: "127.0.0.1", port: Number(new URL(endpoint).port), noDelay: true });
@@ -46,7 +46,7 @@ export async function relayStorage(host: Host, endpoint: string): Promise<Storag
     [Symbol.asyncDispose]: async () => {
       server.close();
       for (const socket of sockets) socket.destroy();
-      await folder[Symbol.asyncDispose]();
+      await directory[Symbol.asyncDispose]();
     },
   };
   return relay;

@@ -9,7 +9,7 @@ import { CapturedOutput, killAndWait, run, succeed, type Finished } from "../../
 import { eventually } from "../../harness/eventually";
 import { SMALL_BALLAST } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
 const COMMAND_MS = 60_000;
 const QUORATE = [nodeExecutable, "--max-semi-space-size=8", serviceMain("quorate")];
@@ -24,15 +24,15 @@ export class Host {
     readonly name: string,
     /** Keeps the namespaces alive, until this process closes its input or ends. */
     private readonly holder: ChildProcess,
-    private readonly folder: string,
+    private readonly directory: string,
   ) {}
 
-  static async create(name: string, folder: string): Promise<Host> {
+  static async create(name: string, directory: string): Promise<Host> {
     const holder = spawn("unshare", ["--net", "--mount", "cat"], { stdio: ["pipe", "ignore", "ignore"] });
     await eventually("the namespaces to exist", { withinMs: COMMAND_MS }, () =>
       readFileSync(`/proc/${holder.pid}/comm`, "utf8") === "cat\n" ? true : undefined,
     );
-    return new Host(name, holder, folder);
+    return new Host(name, holder, directory);
   }
 
   get pid(): number {
@@ -99,7 +99,7 @@ export class Host {
 
   #startStore(program: readonly string[], address: string, flags: readonly string[]): void {
     const command = [
-      ...[...program, "--name", this.name, "--data-dir", join(this.folder, this.name)],
+      ...[...program, "--name", this.name, "--data-dir", join(this.directory, this.name)],
       ...["--listen-client-urls", "http://0.0.0.0:2379", "--advertise-client-urls", `http://${address}:2379`],
       ...[
         "--listen-peer-urls",
@@ -156,13 +156,13 @@ export class TestNetwork implements AsyncDisposable {
   readonly #hosts: Host[] = [];
 
   private constructor(
-    private readonly folder: TemporaryFolder,
+    private readonly directory: TemporaryDirectory,
     private readonly bridge: Host,
   ) {}
 
   static async create(): Promise<TestNetwork> {
-    const folder = await temporaryFolder("network");
-    const network = new TestNetwork(folder, await Host.create("bridge", folder.path));
+    const directory = await temporaryDirectory("network");
+    const network = new TestNetwork(directory, await Host.create("bridge", directory.path));
     await network.bridge.shell("ip link add switch type bridge; ip link set switch up");
     await network.setNames({});
     return network;
@@ -181,7 +181,7 @@ export class TestNetwork implements AsyncDisposable {
     await bridge.shell(
       `ip link add ${switchOf(site)} up type bridge; ${tap(`from-${site}`, switchOf(site))}; ${tap(`to-${site}`, "switch")}`,
     );
-    const hub = join(this.folder.path, `hub-${site}`);
+    const hub = join(this.directory.path, `hub-${site}`);
     // Both programs end when their input closes, so they don't outlive this process.
     const stdio: StdioOptions = ["pipe", "ignore", "ignore"];
     bridge.spawn(["vde_switch", "--hub", "--tap", `from-${site}`, "--sock", hub], stdio);
@@ -222,7 +222,7 @@ export class TestNetwork implements AsyncDisposable {
 
   /** @param address With the length of its prefix. @param site Default: the host is at the central switch. */
   async addHost(name: string, address: string, site?: string): Promise<Host> {
-    const host = await Host.create(name, this.folder.path);
+    const host = await Host.create(name, this.directory.path);
     this.#hosts.push(host);
     await this.bridge.shell(
       `ip link add name ${name} type veth peer name eth0 netns ${host.pid}; ip link set dev ${name} master ${switchOf(site)} up`,
@@ -281,11 +281,11 @@ export class TestNetwork implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([...this.#hosts, this.bridge].map((host) => host.end()));
-    await this.folder[Symbol.asyncDispose]();
+    await this.directory[Symbol.asyncDispose]();
   }
 
   get #hostsFile(): string {
-    return join(this.folder.path, "hosts");
+    return join(this.directory.path, "hosts");
   }
 }
 

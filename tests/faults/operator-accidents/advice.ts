@@ -6,7 +6,7 @@ import { inheritedEnvironment, CapturedOutput, killAndWait, succeed } from "../.
 import { ROOT_LOGIN, WRITTEN, type Operator, type Write } from "../../harness/operator";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { repeatable } from "../../harness/membership-change";
 
 /** Returns the commands that an advice quotes and that begin with these words. */
@@ -77,7 +77,7 @@ export async function readKeptWrites(
 
 /** Runs a command that serves kept data, on free ports. @returns The keys there. */
 async function keysBehind(operator: Operator, command: string): Promise<string[]> {
-  await using folder = await temporaryFolder("kept");
+  await using directory = await temporaryDirectory("kept");
   await using cleanUp = new AsyncDisposableStack();
   const [clientPort, peerPort] = await freePorts(2);
   const script = command
@@ -87,7 +87,7 @@ async function keysBehind(operator: Operator, command: string): Promise<string[]
     .replace("&& quorate ", "&& exec quorate ");
   const programs = ["services/quorate/bin", "node_modules/.bin"].map((path) => join(repositoryRoot, path));
   const env = { ...inheritedEnvironment(), PATH: [...programs, process.env.PATH].join(delimiter) };
-  const child = cleanUp.adopt(spawn("sh", ["-c", script], { cwd: folder.path, env }), killAndWait);
+  const child = cleanUp.adopt(spawn("sh", ["-c", script], { cwd: directory.path, env }), killAndWait);
   const output = new CapturedOutput(child);
   const get = [
     "get",

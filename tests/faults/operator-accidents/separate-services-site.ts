@@ -1,7 +1,7 @@
 import { freeze } from "@quorate/testing";
 import { LinkedCluster } from "../../harness/linked-cluster";
-import { certificatesFolder, Operator, type OperatedCluster } from "../../harness/operator";
-import type { TemporaryFolder } from "../../harness/temporary-directory";
+import { certificatesDirectory, Operator, type OperatedCluster } from "../../harness/operator";
+import type { TemporaryDirectory } from "../../harness/temporary-directory";
 import type { Site } from "./site";
 
 /** Three machines, each with a broker, a raft-node that heals, and its gateway. A name stands for the raft-node. */
@@ -13,13 +13,13 @@ export class ApartSite implements Site, OperatedCluster, AsyncDisposable {
 
   private constructor(
     readonly cluster: LinkedCluster,
-    private readonly certificates: TemporaryFolder,
+    private readonly certificates: TemporaryDirectory,
   ) {
     this.operator = new Operator(this, certificates.path);
   }
 
   static async start(): Promise<ApartSite> {
-    const certificates = await certificatesFolder();
+    const certificates = await certificatesDirectory();
     const timeout = ["--election-timeout", "500"];
     const cluster = await LinkedCluster.start({
       ...{ members: 3, brokers: 3, gateways: 3, fanouts: 1, direct: true, certificates: certificates.path },

@@ -3,7 +3,7 @@
 import { LinkedBrokers } from "../../harness/linked-brokers";
 import type { Write } from "../../harness/operator";
 import { SecuredMembers } from "../../harness/secured-members";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 jest.setTimeout(600_000);
 
@@ -11,10 +11,10 @@ const OLD_SIDE = ["m2", "m3"];
 
 function walk(title: string, brokers: string, test: (cluster: SecuredMembers) => Promise<void>): void {
   it(`${title}, with ${brokers}`, async () => {
-    await using folder = await temporaryFolder("brokers");
+    await using directory = await temporaryDirectory("brokers");
     await using shared =
       brokers === "--nats-url"
-        ? await LinkedBrokers.start(1, folder.path, folder.path, undefined)
+        ? await LinkedBrokers.start(1, directory.path, directory.path, undefined)
         : undefined;
     await using cluster = await SecuredMembers.plan({ members: 3 });
     if (shared !== undefined) cluster.useBroker(shared.brokers[0]!.url);

@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { LinkedBrokers } from "../../harness/linked-brokers";
 import { ROOT_LOGIN } from "../../harness/operator";
 import { SecuredMembers } from "../../harness/secured-members";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { succeed, twoSites, untilLeaderMissed, untilSwitchable } from "../../harness/two-sites";
 import { ApartSite } from "./separate-services-site";
 
@@ -75,10 +75,10 @@ describe("a standby site", () => {
   it.each(["their own brokers", "--nats-url"])(
     "fails over in place, and back, with %s",
     async (brokers) => {
-      await using folder = await temporaryFolder("brokers");
+      await using directory = await temporaryDirectory("brokers");
       await using shared =
         brokers === "--nats-url"
-          ? await LinkedBrokers.start(1, folder.path, folder.path, undefined)
+          ? await LinkedBrokers.start(1, directory.path, directory.path, undefined)
           : undefined;
       await using cluster = await SecuredMembers.plan({ members: 1, spare: 2 });
       const { members, operator } = cluster;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 
 import { SecuredMembers, type SecuredOptions } from "../../harness/secured-members";
 import { TcpLink } from "../../harness/tcp-link";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { BOTH, isOpen, notesOf, untilNoted, untilOneObject, untilProtected } from "../../harness/witnessed-pair";
 import { snapshotDisk } from "./accidents";
 
@@ -29,7 +29,7 @@ async function settle(cluster: SecuredMembers, store: string): Promise<string> {
 
 describe("two members with a witness", () => {
   it("lose no write when an old image of one disk boots first", async () => {
-    await using store = await temporaryFolder("witness");
+    await using store = await temporaryDirectory("witness");
     await using cluster = await plan(store.path, { flags: ["--auto-heal"] });
     const { members, operator } = cluster;
     await cluster.found();
@@ -59,7 +59,7 @@ describe("two members with a witness", () => {
   });
 
   it("leave the witness to either after a common stop, and tell recover when a stop has lost nothing", async () => {
-    await using store = await temporaryFolder("witness");
+    await using store = await temporaryDirectory("witness");
     await using cluster = await plan(store.path);
     const { members, operator } = cluster;
     await cluster.found();
@@ -92,7 +92,7 @@ describe("two members with a witness", () => {
 
   it("refuse a recovery at the waiting side of a partition, whether the other side writes or is idle", async () => {
     await using stack = new AsyncDisposableStack();
-    const store = stack.use(await temporaryFolder("witness"));
+    const store = stack.use(await temporaryDirectory("witness"));
     const links: TcpLink[] = [];
     const open = async (port: number): Promise<void> =>
       void links.push(stack.use(await TcpLink.open(port, { host: LINK_HOST, port })));
@@ -139,8 +139,8 @@ describe("two members with a witness", () => {
   });
 
   it("keep the witness on its share while the leader has not mounted it, and report that", async () => {
-    await using folder = await temporaryFolder("witness");
-    const pathOf = (...parts: readonly string[]): string => join(folder.path, ...parts);
+    await using directory = await temporaryDirectory("witness");
+    const pathOf = (...parts: readonly string[]): string => join(directory.path, ...parts);
     // One address names another place for each member: a link in its working directory, which stands for the mount.
     await using cluster = await plan("/proc/self/cwd/mount");
     const { members, operator } = cluster;

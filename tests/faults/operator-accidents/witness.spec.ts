@@ -2,7 +2,7 @@
 import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { SecuredMembers } from "../../harness/secured-members";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { succeed } from "../../harness/two-sites";
 import { BOTH, untilProtected } from "../../harness/witnessed-pair";
 
@@ -12,7 +12,7 @@ describe("two members with a witness", () => {
   it(
     "go on after either is killed, take it back, and replace a wiped one",
     async () => {
-      await using store = await temporaryFolder("witness");
+      await using store = await temporaryDirectory("witness");
       const flags = [`--witness=file://${store.path}`, "--auto-heal", "--election-timeout=1000"];
       await using cluster = await SecuredMembers.plan({ members: 2, flags });
       const { members, operator } = cluster;
@@ -48,7 +48,7 @@ describe("two members with a witness", () => {
   it(
     "fail no write at the other member while each restarts",
     async () => {
-      await using store = await temporaryFolder("witness");
+      await using store = await temporaryDirectory("witness");
       const flags = [`--witness=file://${store.path}`, "--election-timeout=2000"];
       await using cluster = await SecuredMembers.plan({ members: 2, flags });
       const { members, operator } = cluster;
@@ -76,7 +76,7 @@ describe("two members with a witness", () => {
   it(
     "get, move and lose their witness by a command, and wait for the member that has served alone",
     async () => {
-      await using stores = await temporaryFolder("witness");
+      await using stores = await temporaryDirectory("witness");
       const [first, second] = ["first", "second"].map((name) => join(stores.path, name)) as [string, string];
       await using cluster = await SecuredMembers.plan({ members: 2, flags: ["--election-timeout=1000"] });
       const { members, operator } = cluster;

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 
 import { succeed } from "../../harness/child-process";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { Container } from "./container";
 
 /** What a Debian has besides its essential packages: systemd, apt, and what the package of Quorate depends on. */
@@ -34,11 +34,11 @@ interface InstalledPackage {
  */
 export async function debianImage(): Promise<AsyncDisposable & { readonly tag: string }> {
   const tag = `quorate-test-debian:${process.pid}`;
-  await using folder = await temporaryFolder("debian");
+  await using directory = await temporaryDirectory("debian");
   const packages = closureOf(await installedPackages());
   const names = packages.map(({ fullName }) => fullName);
 
-  const own = join(folder.path, "own");
+  const own = join(directory.path, "own");
   for (const path of ["etc", "var/lib/dpkg"]) mkdirSync(join(own, path), { recursive: true });
   writeFileSync(join(own, "var/lib/dpkg/status"), await packageQuery("--status", ...names));
   // Without an id, systemd would ask for settings at its first start.
@@ -50,7 +50,7 @@ export async function debianImage(): Promise<AsyncDisposable & { readonly tag: s
   const files = [...listed.split("\n"), ...LINKS].filter(isWanted).map(realPath);
   const owners = ["format", ...names];
   const data = readdirSync(PACKAGE_DATA).filter((file) => owners.includes(file.replace(/\.\w+$/, "")));
-  const list = join(folder.path, "files");
+  const list = join(directory.path, "files");
   const all = new Set([...files, ...data.map((file) => join(PACKAGE_DATA, file))]);
   writeFileSync(
     list,
@@ -59,7 +59,7 @@ export async function debianImage(): Promise<AsyncDisposable & { readonly tag: s
       .sort()
       .join("\n"),
   );
-  const archive = join(folder.path, "root.tar");
+  const archive = join(directory.path, "root.tar");
   await succeed("tar", [
     ...["--create", `--file=${archive}`, "--numeric-owner", "--owner=0", "--group=0", "--no-recursion"],
     ...["-C", own, "etc/machine-id", "etc/passwd", "etc/group", "var/lib/dpkg/status"],

@@ -11,7 +11,7 @@ export const EMULATORS = {
 } as const;
 
 export interface EmulatedArchive {
-  readonly folder: string;
+  readonly directory: string;
   /** The directory of the npm package `quorate` in it. */
   readonly program: string;
   readonly quorate: string;
@@ -24,20 +24,20 @@ export interface EmulatedArchive {
  */
 export async function emulatedArchive(
   arch: keyof typeof EMULATORS,
-  folder: string,
+  directory: string,
 ): Promise<EmulatedArchive> {
-  mkdirSync(folder);
+  mkdirSync(directory);
   const file = await releaseFile(new RegExp(`linux-${arch}\\.tar\\.gz$`));
-  await install(["tar", "-xzf", file, "-C", folder, "--strip-components=1"]);
-  const program = join(folder, "lib/node_modules/quorate");
+  await install(["tar", "-xzf", file, "-C", directory, "--strip-components=1"]);
+  const program = join(directory, "lib/node_modules/quorate");
   const node = join(program, "services/quorate/runtime/node");
   // Without this, the processes that Node starts would leave the emulator.
   writeFileSync(`${node}.cjs`, `process.execPath = ${JSON.stringify(node)};`);
-  for (const path of [node, join(folder, "bin/nats-server")]) {
+  for (const path of [node, join(directory, "bin/nats-server")]) {
     renameSync(path, `${path}-native`);
     // The user's cache has the engines too, and would hide that the archive lacks one.
-    const command = `XDG_CACHE_HOME=${folder}/cache NODE_OPTIONS='--require ${node}.cjs' exec ${EMULATORS[arch].join(" ")} ${path}-native "$@"`;
+    const command = `XDG_CACHE_HOME=${directory}/cache NODE_OPTIONS='--require ${node}.cjs' exec ${EMULATORS[arch].join(" ")} ${path}-native "$@"`;
     writeFileSync(path, `#!/bin/sh\n${command}\n`, { mode: 0o755 });
   }
-  return { folder, program, node, quorate: join(folder, "bin/quorate") };
+  return { directory, program, node, quorate: join(directory, "bin/quorate") };
 }

@@ -4,7 +4,7 @@ import { basename, join } from "node:path";
 import { isRequired, whatIsMissing } from "../../faults/containers/docker-access";
 import { run } from "../../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { WITHIN_MS } from "./installed-member";
 import { install } from "./local-member";
 import { BUILD_MS, releaseFile } from "./release-files";
@@ -29,23 +29,23 @@ describe("a release has only the portable RocksDB", () => {
   );
 
   it("or leaves these files out if it can't compile it", async () => {
-    await using folder = await temporaryFolder("no-compiler");
-    symlinkSync("/bin/false", join(folder.path, "aarch64-linux-gnu-g++"));
+    await using directory = await temporaryDirectory("no-compiler");
+    symlinkSync("/bin/false", join(directory.path, "aarch64-linux-gnu-g++"));
     const script = join(repositoryRoot, "infra/release/build-release.mjs");
     const { exitCode, stderr } = await run(
       nodeExecutable,
-      [script, "--only=archive", "--folder", folder.path],
+      [script, "--only=archive", "--folder", directory.path],
       {
         timeoutMs: WITHIN_MS,
         environment: {
-          XDG_CACHE_HOME: join(folder.path, "cache"),
+          XDG_CACHE_HOME: join(directory.path, "cache"),
           CXX: "false",
-          PATH: `${folder.path}:${process.env["PATH"]}`,
+          PATH: `${directory.path}:${process.env["PATH"]}`,
         },
       },
     );
     expect(stderr).toMatch(/^Cannot make the archive.* for x64\..*apt install g\+\+/m);
-    expect(readdirSync(folder.path).filter((name) => name.endsWith(".tar.gz"))).toEqual([]);
+    expect(readdirSync(directory.path).filter((name) => name.endsWith(".tar.gz"))).toEqual([]);
     expect(exitCode).toBe(1);
   });
 });
@@ -54,7 +54,7 @@ async function expectOnlyPortable(
   pattern: RegExp,
   unpack: (file: string, root: string) => Promise<unknown>,
 ): Promise<void> {
-  await using root = await temporaryFolder("unpacked");
+  await using root = await temporaryDirectory("unpacked");
   await unpack(await releaseFile(pattern), root.path);
   const find = async (...tests: string[]): Promise<string[]> =>
     (await install(["find", root.path, ...tests])).trim().split("\n");

@@ -4,7 +4,7 @@ import { basename, join } from "node:path";
 import { whatIsMissing } from "../../faults/containers/docker-access";
 import { succeed } from "../../harness/child-process";
 import { repositoryRoot } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { runToEnd, WITHIN_MS } from "./installed-member";
 import { CLEAN_ENVIRONMENT, install } from "./local-member";
 import { BUILD_MS, releaseFile, Stopwatch } from "./release-files";
@@ -17,14 +17,14 @@ describe("the example of two services", () => {
     "compiles, and passes its tests",
     async () => {
       const stopwatch = new Stopwatch("example");
-      await using folder = await temporaryFolder("example");
-      cpSync(join(repositoryRoot, "docs/example"), folder.path, { recursive: true });
+      await using directory = await temporaryDirectory("example");
+      cpSync(join(repositoryRoot, "docs/example"), directory.path, { recursive: true });
       for (const file of await Promise.all(PACKAGES.map(releaseFile)))
-        symlinkSync(file, join(folder.path, basename(file)));
+        symlinkSync(file, join(directory.path, basename(file)));
       await stopwatch.measure("installed in", () =>
         install(
           ["npm", "install", "--no-audit", "--no-fund", "--prefer-offline", "--ignore-scripts"],
-          folder.path,
+          directory.path,
         ),
       );
       const hasDocker = whatIsMissing() === undefined;
@@ -33,7 +33,7 @@ describe("the example of two services", () => {
       // The helper that removes containers would be pulled from a registry.
       const environment = { ...CLEAN_ENVIRONMENT, TESTCONTAINERS_RYUK_DISABLED: "true" };
       const { exitCode, stdout, stderr } = await stopwatch.measure("tested in", () =>
-        runToEnd(["npm", "test"], environment, folder.path),
+        runToEnd(["npm", "test"], environment, directory.path),
       );
       if (exitCode !== 0) throw new Error(`npm test failed (${exitCode}):\n${stdout}${stderr}`);
       expect(stdout).toMatch(/ pass 4\n/);

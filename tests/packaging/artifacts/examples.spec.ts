@@ -5,7 +5,7 @@ import { stepsOf } from "../../e2e/manual/walk-through";
 import { freePorts } from "../../harness/ports";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, repositoryRoot } from "../../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { install } from "./local-member";
 import { NOT_RUN, runExamples } from "./page-examples";
 import { BUILD_MS, releaseFile } from "./release-files";
@@ -28,49 +28,49 @@ describe("the examples for users", () => {
     ...names.map((name) => `${CLIENTS}/${name}`),
     "docs/start/development-cluster.md",
   ];
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let cluster: QuorateCluster;
   /** For a member that a page checks. Other tests may use the ports that the page names. */
   let sparePorts: number[];
 
   beforeAll(async () => {
-    folder = await temporaryFolder("using");
+    directory = await temporaryDirectory("using");
     const packages = await Promise.all(
       [/^quorate-[\d.]+\.tgz$/, /client-.*\.tgz$/, /testcontainers-.*\.tgz$/].map(releaseFile),
     );
-    writeFileSync(join(folder.path, "package.json"), '{ "scripts": { "which": "command -v node" } }');
+    writeFileSync(join(directory.path, "package.json"), '{ "scripts": { "which": "command -v node" } }');
     // packages.spec.ts installs with scripts.
     const flags = ["--no-audit", "--no-fund", "--prefer-offline", "--ignore-scripts"];
-    await install(["npm", "install", ...flags, ...packages], folder.path);
+    await install(["npm", "install", ...flags, ...packages], directory.path);
     for (const tool of TOOLS)
-      symlinkSync(join(repositoryRoot, "node_modules", tool), join(folder.path, "node_modules", tool));
+      symlinkSync(join(repositoryRoot, "node_modules", tool), join(directory.path, "node_modules", tool));
     sparePorts = await freePorts(3);
     cluster = await QuorateCluster.start({
       members: 3,
-      folder, // deleted with the cluster
-      build: join(folder.path, "node_modules/quorate"),
+      directory, // deleted with the cluster
+      build: join(directory.path, "node_modules/quorate"),
     });
     // Where commands look for a development cluster.
-    mkdirSync(join(folder.path, ".quorate"));
-    symlinkSync(cluster.dataDir, join(folder.path, ".quorate/dev"));
+    mkdirSync(join(directory.path, ".quorate"));
+    symlinkSync(cluster.dataDir, join(directory.path, ".quorate/dev"));
   }, BUILD_MS + PAGES_MS);
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
-    await folder?.[Symbol.asyncDispose](); // there is no cluster after a failed installation
+    await directory?.[Symbol.asyncDispose](); // there is no cluster after a failed installation
   });
 
   it.each(pages)(
     "of %s work as written",
-    (page) => runExamples(readPage(page), { folder: folder.path, node: nodeExecutable, stepMs: STEP_MS }),
+    (page) => runExamples(readPage(page), { directory: directory.path, node: nodeExecutable, stepMs: STEP_MS }),
     PAGES_MS,
   );
 
   it("leave the project its own Node", async () => {
-    expect(await install(["npm", "run", "--silent", "which"], folder.path)).toBe(
+    expect(await install(["npm", "run", "--silent", "which"], directory.path)).toBe(
       await install(["sh", "-c", "command -v node"]),
     );
-    const commands = readdirSync(join(folder.path, "node_modules/.bin"));
+    const commands = readdirSync(join(directory.path, "node_modules/.bin"));
     // The others are those of the tests, and the dependencies of RocksDB's package.
     const others = /^(?:jest|node-gyp-build.*|prebuildify|semver)$/;
     expect(commands.filter((name) => !others.test(name))).toEqual(["quorate"]);

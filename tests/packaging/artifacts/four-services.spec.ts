@@ -6,7 +6,7 @@ import { succeed } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
 import { nodeExecutable, repositoryRoot } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { describeWith } from "../../e2e/inspection/scenario";
 import { WITHIN_MS } from "./installed-member";
 import { install } from "./local-member";
@@ -32,7 +32,7 @@ describeWith(["otel-tui", "tmux", "dpkg-deb"], "docs/start/four-services.md", ()
   it.each(Object.entries(PACKAGES))(
     "works with the %s package",
     async (_name, installIn) => {
-      await using root = await temporaryFolder("four-services");
+      await using root = await temporaryDirectory("four-services");
       await using owned = new AsyncDisposableStack();
       await installIn(root.path);
       const host = `127.${randomInt(1, 255)}.${randomInt(1, 255)}.1`;
@@ -65,7 +65,7 @@ describeWith(["otel-tui", "tmux", "dpkg-deb"], "docs/start/four-services.md", ()
           return true;
         });
 
-      await runExamples(page, { folder: root.path, node: nodeExecutable, stepMs: STEP_MS });
+      await runExamples(page, { directory: root.path, node: nodeExecutable, stepMs: STEP_MS });
 
       for (const name of ["n1", "n2", "n3", "g1", "g2", "f1", "f2", "a1", "a2"])
         expect(readFileSync(join(root.path, `four-services/${name}.log`), "utf8")).toContain('"stopping"');

@@ -9,7 +9,7 @@ export const CLEAN_ENVIRONMENT: NodeJS.ProcessEnv & { readonly PATH: string } = 
   ...inheritedEnvironment(),
   PATH: (process.env["PATH"] ?? "")
     .split(":")
-    .filter((folder) => !folder.includes("node_modules"))
+    .filter((directory) => !directory.includes("node_modules"))
     .join(":"),
 };
 

@@ -24,19 +24,19 @@ const ENDLESS = "# until Ctrl-C";
 
 interface Project {
   /** Has the command `quorate` in `node_modules/.bin`. */
-  readonly folder: string;
+  readonly directory: string;
   /** Runs the TypeScript programs. */
   readonly node: string;
   readonly stepMs: number;
 }
 
 /** Runs the shell blocks and programs of a page in one shell. @throws {Error} One fails, or doesn't print what the page shows. */
-export async function runExamples(text: string, { folder, node, stepMs }: Project): Promise<void> {
+export async function runExamples(text: string, { directory, node, stepMs }: Project): Promise<void> {
   await using shell = new WalkThroughShell({
-    directory: folder,
-    scratch: folder,
+    directory,
+    scratch: directory,
     environment: {
-      PATH: `${join(folder, "node_modules/.bin")}:${CLEAN_ENVIRONMENT.PATH}`,
+      PATH: `${join(directory, "node_modules/.bin")}:${CLEAN_ENVIRONMENT.PATH}`,
       // Keeps npx from searching the registry for a package of this name.
       npm_config_offline: "true",
     },
@@ -51,7 +51,7 @@ export async function runExamples(text: string, { folder, node, stepMs }: Projec
     return page.replaceAll(
       /^```[jt]s\n(\/\/ (\S+\.[jt]s)\n.*?)^```$/gms,
       (_block, text: string, name: string) => {
-        writeFileSync(join(folder, name), text);
+        writeFileSync(join(directory, name), text);
         return "";
       },
     );
@@ -62,7 +62,7 @@ export async function runExamples(text: string, { folder, node, stepMs }: Projec
     let count = 0;
     return page.replaceAll(/^```ts\n(import .*?)^```$/gms, (_block, program: string) => {
       count += 1;
-      writeFileSync(join(folder, `example-${count}.mts`), program);
+      writeFileSync(join(directory, `example-${count}.mts`), program);
       return `\`\`\`sh\n${node} example-${count}.mts\n\`\`\``;
     });
   }
@@ -76,7 +76,7 @@ export async function runExamples(text: string, { folder, node, stepMs }: Projec
 
   /** Runs a command until it has printed the expected output. The shell ends it. */
   async function runInBackground(step: Step): Promise<void> {
-    const output = join(folder, "endless.out");
+    const output = join(directory, "endless.out");
     const commands = `{\n${step.commands}} > ${output} 2>&1 &\n`;
     await shell.run({ ...step, commands }, stepMs);
     await eventually(`"${step.title}" to print what the page shows`, { withinMs: stepMs }, () => {

@@ -5,7 +5,7 @@ import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { emulatedArchive, EMULATORS, type EmulatedArchive } from "./emulated-archive";
 import { runToEnd, WITHIN_MS } from "./installed-member";
 import { CLEAN_ENVIRONMENT, install } from "./local-member";
@@ -29,19 +29,19 @@ jest.setTimeout(2 * WITHIN_MS);
 
 // Goal: a release runs on arm64 and on x86-64 without AVX, and its data move between them. Method: its files run under qemu-user.
 describe("a release on other processors", () => {
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   const archives = {} as Record<"arm64" | "x64", EmulatedArchive>;
 
   beforeAll(async () => {
-    folder = await temporaryFolder("emulated");
+    directory = await temporaryDirectory("emulated");
     expect(await install(["qemu-x86_64", "--version"])).toMatch(/ version \d\d/); // 10 or newer
-    for (const arch of ARCHITECTURES) archives[arch] = await emulatedArchive(arch, join(folder.path, arch));
+    for (const arch of ARCHITECTURES) archives[arch] = await emulatedArchive(arch, join(directory.path, arch));
   }, BUILD_MS + WITHIN_MS);
-  afterAll(() => folder[Symbol.asyncDispose]());
+  afterAll(() => directory[Symbol.asyncDispose]());
 
   it.each(ARCHITECTURES)("keeps the contracts of the storage on %s", async (arch) => {
     const { program, node } = archives[arch];
-    const entry = join(folder.path, "contracts.js");
+    const entry = join(directory.path, "contracts.js");
     const specs = CONTRACTS.map((name) => join(repositoryRoot, `libs/storage-rocksdb/src/${name}.spec.ts`));
     const lines = specs.map((path) => `describe("${path}", () => void require("${path}"));`);
     writeFileSync(entry, [`require("${join(__dirname, "jest-globals.cjs")}");`, ...lines].join("\n"));
@@ -51,14 +51,14 @@ describe("a release on other processors", () => {
 
   it("reads the compressed tables of each other engine", async () => {
     // No archive has the prebuilt engine, so this program finds it among the packages of the checkout.
-    const prebuilt = { node: nodeExecutable, program: join(folder.path, "prebuilt") };
+    const prebuilt = { node: nodeExecutable, program: join(directory.path, "prebuilt") };
     mkdirSync(prebuilt.program);
     symlinkSync(join(repositoryRoot, "node_modules"), join(prebuilt.program, "node_modules"));
     const commands: [string, string][] = [];
     for (const { node, program } of [archives.arm64, archives.x64, prebuilt])
       commands.push([node, await bundleInto(program, join(__dirname, "compressed-store.ts"))]);
     for (const [at, writer] of commands.entries()) {
-      const store = join(folder.path, `store-${at}`);
+      const store = join(directory.path, `store-${at}`);
       const hash = await install([...writer, store]);
       expect(await install(["grep", "-rl", "--include=*.sst", "ZSTD", store])).toContain(".sst");
       for (const reader of commands.toSpliced(at, 1)) expect(await install([...reader, store])).toBe(hash);
@@ -66,7 +66,7 @@ describe("a release on other processors", () => {
   });
 
   it("has an npm package that fetches RocksDB's sources, says what it needs, and keeps what is compiled", async () => {
-    const project = join(folder.path, "npm");
+    const project = join(directory.path, "npm");
     const flags = ["--no-audit", "--no-fund", "--prefer-offline", "--ignore-scripts", "--prefix", project];
     await install(["npm", "install", ...flags, await releaseFile(/^quorate-[\d.]+\.tgz$/)]);
     rmSync(join(project, "node_modules/@nxtedition"), { recursive: true }); // as after its install script has failed
@@ -98,7 +98,7 @@ describe("a release on other processors", () => {
 
   it.each(ARCHITECTURES)("runs the README's examples on %s", async (arch) => {
     const { quorate, node } = archives[arch];
-    const project = join(folder.path, `project-${arch}`);
+    const project = join(directory.path, `project-${arch}`);
     const client = await releaseFile(/client-.*\.tgz$/);
     await install([
       "npm",
@@ -119,7 +119,7 @@ describe("a release on other processors", () => {
     const flags = ["--client-urls", `http://127.0.0.1:${port}`, "--broker-port", `${brokerPort}`];
     await install([quorate, "dev", "--detach", ...flags], project);
     try {
-      await runExamples(page, { folder: project, node, stepMs: WITHIN_MS });
+      await runExamples(page, { directory: project, node, stepMs: WITHIN_MS });
     } finally {
       await install([quorate, "dev", "stop"], project);
     }
@@ -130,7 +130,7 @@ describe("a release on other processors", () => {
       members: 3,
       flags: ["--election-timeout", "5000", "--heartbeat-interval", "500"],
     });
-    const native = join(folder.path, "native");
+    const native = join(directory.path, "native");
     mkdirSync(native);
     await install([
       "tar",
@@ -140,7 +140,7 @@ describe("a release on other processors", () => {
       native,
       "--strip-components=1",
     ]);
-    const machines = [native, archives.arm64.folder, archives.x64.folder];
+    const machines = [native, archives.arm64.directory, archives.x64.directory];
     const addresses = cluster.plans.map(({ address }) => address);
     const etcdctl = (...words: string[]) =>
       install([
@@ -156,7 +156,7 @@ describe("a release on other processors", () => {
       const responses = await eventually("the hashes", { withinMs: START_MS, everyMs: 1000 }, ask);
       return (JSON.parse(responses) as { HashKV: { hash: number } }[]).map(({ HashKV }) => HashKV.hash);
     };
-    const backups = [1, 2].map((at) => join(folder.path, `backup-${at}`));
+    const backups = [1, 2].map((at) => join(directory.path, `backup-${at}`));
     let [revision, hash] = [1, 0];
 
     for (const round of [0, 1]) {
@@ -197,7 +197,7 @@ describe("a release on other processors", () => {
         "--keep-revisions",
         ...flags,
       ]);
-      restored.installArchive(name, archive.folder);
+      restored.installArchive(name, archive.directory);
       restored.start(name);
       expect(await hashesAt([address], revision)).toEqual([hash]);
     }
@@ -239,7 +239,7 @@ describe("a release on other processors", () => {
     ["arm64", /image-arm64/, "arm64"],
     ["x64", /image\.tar/, "amd64"],
   ] as const)("has an image for %s whose programs load", async (arch, pattern, architecture) => {
-    const root = join(folder.path, `root-${arch}`);
+    const root = join(directory.path, `root-${arch}`);
     mkdirSync(root);
     expect(await unpackImage(await releaseFile(pattern), root)).toMatchObject({ architecture });
     const inImage = (path: string, ...words: string[]) =>

@@ -22,7 +22,7 @@ describe.each([
   ["quorate", ".", /^quorate-[\d.]+\.tgz$/],
   ["@quorate/client", "libs/client", /client-.*\.tgz$/],
   ["@quorate/testcontainers", "libs/testcontainers", /testcontainers-.*\.tgz$/],
-])("the package %s", (_name, folder, pattern) => {
+])("the package %s", (_name, directory, pattern) => {
   let file: string;
   let files: string[];
 
@@ -57,7 +57,7 @@ describe.each([
   it(
     "is the same after `npm pack` in its directory",
     async () => {
-      const path = join(repositoryRoot, folder);
+      const path = join(repositoryRoot, directory);
       const output = await install(["npm", "pack", "--dry-run", "--json", "--silent"], path);
       const [report] = Object.values(JSON.parse(output) as Record<string, { files: { path: string }[] }>);
       const packed = report!.files.map(({ path }) => path);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { eventually } from "../../harness/eventually";
 
 /** The directory with the files of the release. Set by the global setup, or by people who have built one. */
-const FOLDER_VARIABLE = "QUORATE_RELEASE_FOLDER";
+const DIRECTORY_VARIABLE = "QUORATE_RELEASE_FOLDER";
 /** Set by the global setup if the directory is its own. */
 const TEMPORARY_VARIABLE = "QUORATE_RELEASE_TEMPORARY";
 /** The file that appears when the build has ended. It contains the error of a failed build, and is empty otherwise. */
@@ -14,8 +14,8 @@ const TIMES = "times.txt";
 /** npm copies hundreds of megabytes, and most of them are compressed twice. The first release also compiles RocksDB twice. */
 export const BUILD_MS = 60 * 60_000;
 
-export function offerRelease(folder: string): void {
-  process.env[FOLDER_VARIABLE] = folder;
+export function offerRelease(directory: string): void {
+  process.env[DIRECTORY_VARIABLE] = directory;
   process.env[TEMPORARY_VARIABLE] = "yes";
 }
 
@@ -25,19 +25,19 @@ export function isTemporary(): boolean {
 
 /** @param failure Lets every spec here fail. An error thrown by the global setup would end the specs of all other directories too. */
 export function noteResult(failure = ""): void {
-  const path = join(releaseFolder(), RESULT);
+  const path = join(releaseDirectory(), RESULT);
   writeFileSync(`${path}.new`, failure);
   // No spec may read a part of the error.
   renameSync(`${path}.new`, path);
 }
 
-export function releaseFolder(): string {
-  return process.env[FOLDER_VARIABLE] ?? "";
+export function releaseDirectory(): string {
+  return process.env[DIRECTORY_VARIABLE] ?? "";
 }
 
 /** Waits until the global setup's build has ended. @returns Its error, or an empty string. */
 export async function buildResult(): Promise<string> {
-  const path = join(releaseFolder(), RESULT);
+  const path = join(releaseDirectory(), RESULT);
   await eventually("the release to be built", { withinMs: BUILD_MS, everyMs: 250 }, () => existsSync(path));
   return readFileSync(path, "utf8");
 }
@@ -46,10 +46,10 @@ export async function buildResult(): Promise<string> {
 export async function releaseFile(pattern: RegExp): Promise<string> {
   const failure = isTemporary() ? await buildResult() : "";
   if (failure !== "") throw new Error(failure);
-  const folder = releaseFolder();
+  const directory = releaseDirectory();
   return join(
-    folder,
-    readdirSync(folder).find((name) => pattern.test(name))!,
+    directory,
+    readdirSync(directory).find((name) => pattern.test(name))!,
   );
 }
 
@@ -68,11 +68,11 @@ export class Stopwatch {
 
   note(): void {
     const line = `${this.what.padEnd(18)} ${this.#steps.join(", ")}\n`;
-    appendFileSync(join(releaseFolder(), TIMES), line);
+    appendFileSync(join(releaseDirectory(), TIMES), line);
   }
 }
 
 export function notedTimes(): string {
-  const path = join(releaseFolder(), TIMES);
+  const path = join(releaseDirectory(), TIMES);
   return existsSync(path) ? readFileSync(path, "utf8") : "";
 }

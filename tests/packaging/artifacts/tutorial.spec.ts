@@ -7,7 +7,7 @@ import { succeed } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { MINIO, S3_CREDENTIALS } from "../../harness/object-storage";
 import { repositoryRoot } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { debianImage, startSystemd } from "./debian-image";
 import { callScript, failedCalls } from "./every-command";
 import { BUILD_MS, releaseFile } from "./release-files";
@@ -24,7 +24,7 @@ const isSkipped = (whatIsMissing() !== undefined && !isRequired()) || !existsSyn
  */
 async function site(stack: AsyncDisposableStack, count: number) {
   const deb = await releaseFile(/amd64\.deb$/);
-  const { path } = stack.use(await temporaryFolder("tutorial"));
+  const { path } = stack.use(await temporaryDirectory("tutorial"));
   const { tag } = stack.use(await debianImage());
   const modules = join(path, "node_modules/@quorate");
   mkdirSync(modules, { recursive: true });

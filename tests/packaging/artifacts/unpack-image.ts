@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { install } from "./local-member";
 
 /**
@@ -10,7 +10,7 @@ import { install } from "./local-member";
  * @returns The configuration of the image.
  */
 export async function unpackImage(file: string, root: string): Promise<unknown> {
-  await using saved = await temporaryFolder("saved-image");
+  await using saved = await temporaryDirectory("saved-image");
   await install(["tar", "-xzf", file, "-C", saved.path]);
   const json = (name: string): unknown => JSON.parse(readFileSync(join(saved.path, name), "utf8"));
   const [{ Config, Layers }] = json("manifest.json") as [{ Config: string; Layers: string[] }];

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { parse } from "yaml";
 import { repositoryRoot } from "../../harness/repository";
 
-export const COMPOSE_FOLDER = join(repositoryRoot, "infra/compose");
+export const COMPOSE_DIRECTORY = join(repositoryRoot, "infra/compose");
 
 type Variables = Readonly<Record<string, string>>;
 
@@ -32,7 +32,7 @@ export interface ComposeFile {
  * @throws {Error} A variable has no default.
  */
 export function readComposeFile(name: string, variables: Variables = {}): ComposeFile {
-  const content: unknown = parse(readFileSync(join(COMPOSE_FOLDER, name), "utf8"), { merge: true });
+  const content: unknown = parse(readFileSync(join(COMPOSE_DIRECTORY, name), "utf8"), { merge: true });
   return withVariables(name, content, variables) as ComposeFile;
 }
 

@@ -6,7 +6,7 @@ import { parseGatewayOptions } from "../../../services/kv-gateway/src/options";
 import { parseMemberOptions } from "../../../services/member/src/options/member-options";
 import { parseNodeOptions } from "../../../services/raft-node/src/options";
 import { parseFanoutOptions } from "../../../services/watch-fanout/src/options";
-import { COMPOSE_FOLDER, readComposeFile, type ComposeService } from "./compose-file";
+import { COMPOSE_DIRECTORY, readComposeFile, type ComposeService } from "./compose-file";
 
 type Parse = (argv: readonly string[], env: Environment) => unknown;
 
@@ -104,9 +104,9 @@ describe("compose files", () => {
       const { command } = external.services[name]!;
       expect(command).toContain(`--name=${name}`);
       expect(command).toContain("--port=4222");
-      const [folder] = external.services[name]!.volumes![0]!.split(":");
+      const [directory] = external.services[name]!.volumes![0]!.split(":");
       expect(command).toContain("--config=/etc/nats/broker.conf");
-      expect(existsSync(join(COMPOSE_FOLDER, folder!, "broker.conf"))).toBe(true);
+      expect(existsSync(join(COMPOSE_DIRECTORY, directory!, "broker.conf"))).toBe(true);
       expect(command).toContain(`--routes=${brokers.map((broker) => `nats://${broker}:6222`).join()}`);
     }
     for (const { environment, networks, depends_on: after } of Object.values(external.services).filter(
@@ -162,7 +162,7 @@ describe("compose files", () => {
     const named: string[] = [];
     for (const [, { volumes }] of everything) {
       for (const [source = "", , mode] of (volumes ?? []).map((volume) => volume.split(":"))) {
-        if (source.startsWith(".")) expect(existsSync(join(COMPOSE_FOLDER, source))).toBe(true);
+        if (source.startsWith(".")) expect(existsSync(join(COMPOSE_DIRECTORY, source))).toBe(true);
         else if (mode !== "ro") named.push(source);
       }
     }

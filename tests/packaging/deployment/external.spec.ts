@@ -10,10 +10,10 @@ import { HttpCaller } from "../../harness/http-caller";
 import { NatsOperator } from "../../harness/nats-operator";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
 import { TeamBrokers } from "../../harness/team-brokers";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { TestAuthority } from "../../harness/test-authority";
 import { podsOf, startOf, type Volume } from "./chart/pods";
-import { chartFolder, renderChart, type Mapping } from "./chart/render-chart";
+import { chartDirectory, renderChart, type Mapping } from "./chart/render-chart";
 import { readComposeFile } from "./compose-file";
 import { LocalProcesses, type PlannedContainer } from "./local-processes";
 
@@ -25,7 +25,7 @@ const key = Buffer.from("kept");
 
 /** Starts the chart's pods with these Secrets, and waits for their readiness probes. */
 async function install(
-  folder: string,
+  directory: string,
   values: Mapping,
   secrets: Readonly<Record<string, Files>>,
 ): Promise<LocalProcesses> {
@@ -64,7 +64,7 @@ async function install(
     }),
   );
   await using stack = new AsyncDisposableStack();
-  const running = stack.use(await LocalProcesses.start(folder, pods));
+  const running = stack.use(await LocalProcesses.start(directory, pods));
   for (const { name, probe, port } of pods.filter((pod) => pod.probe !== undefined))
     await running.until(
       `${name} to be ready`,
@@ -76,7 +76,7 @@ async function install(
 
 /** Runs the `broker-config` of the chart's README. @returns The Secret. */
 async function usersSecret(out: string, flags: readonly string[]): Promise<Files> {
-  const readme = readFileSync(join(chartFolder, "README.md"), "utf8").replaceAll("\\\n", "");
+  const readme = readFileSync(join(chartDirectory, "README.md"), "utf8").replaceAll("\\\n", "");
   const given = /^quorate (broker-config .*)$/m.exec(readme)![1]!.replaceAll("'", "").split(/ +/);
   await succeed(nodeExecutable, [serviceMain("quorate"), ...given, "--out", out, ...flags]);
   const files = readdirSync(out, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
@@ -132,7 +132,7 @@ describe("the external topology", () => {
   it(
     "of the compose file takes volumes that began with chosen ids, and heals a corrupt and a wiped raft-node",
     async () => {
-      await using folder = await temporaryFolder("compose");
+      await using directory = await temporaryDirectory("compose");
       const settings = {
         "broker.conf": readFileSync(join(repositoryRoot, "infra/nats/broker.conf"), "utf8"),
       };
@@ -157,13 +157,13 @@ describe("the external topology", () => {
           async () => (await fetch(`http://${at.address(name, 2381)}/readyz`)).ok,
         );
       {
-        await using earlier = await LocalProcesses.start(folder.path, containers.map(withChosenIds));
+        await using earlier = await LocalProcesses.start(directory.path, containers.map(withChosenIds));
         await earlier.until("a put", () => call(earlier, "put"));
         for (const number of [1, 2, 3, 4, 5]) await untilReady(earlier, `n${number}`);
       }
       // Nothing restarts a process here, so this raft-node must start itself again.
-      writeFileSync(join(folder.path, "n5/data/n5/state/CURRENT"), "corrupt");
-      await using running = await LocalProcesses.start(folder.path, containers);
+      writeFileSync(join(directory.path, "n5/data/n5/state/CURRENT"), "corrupt");
+      await using running = await LocalProcesses.start(directory.path, containers);
       expect(await running.until("a read", () => call(running, "range"))).toMatchObject({
         header: { cluster_id: String(0xc1) },
         count: "1",
@@ -177,8 +177,8 @@ describe("the external topology", () => {
   it(
     "of the chart gives its brokers TLS and users, heals, and lets each application hear its prefix",
     async () => {
-      await using folder = await temporaryFolder("chart");
-      const out = join(folder.path, "users");
+      await using directory = await temporaryDirectory("chart");
+      const out = join(directory.path, "users");
       const users = await usersSecret(out, ["--clients", "ann,bob", "--events", "ann=config/,bob=flags/a/"]);
       const [brokers, clients] = ["brokers", "clients"].map((name) =>
         certificateSecret(new TestAuthority(name)),
@@ -189,7 +189,7 @@ describe("the external topology", () => {
         members: { settings: { "bcrypt-cost": "4" } },
         backups: { enabled: true, claimName: "backups", replicas: 1 },
       };
-      await using running = await install(folder.path, values, { users, brokers, clients });
+      await using running = await install(directory.path, values, { users, brokers, clients });
       await expectHealing(running, `${NAME}-2`, `${NAME}-gateways-0`);
       const quorate = (line: string): Promise<string> =>
         running.exec(`${NAME}-0`, ["quorate", ...line.split(" ")]);
@@ -228,8 +228,8 @@ describe("the external topology", () => {
   it(
     "of the chart runs on the brokers of an operator, for a service of another account",
     async () => {
-      await using folder = await temporaryFolder("operator");
-      const [out, operator] = [join(folder.path, "users"), new NatsOperator()];
+      await using directory = await temporaryDirectory("operator");
+      const [out, operator] = [join(directory.path, "users"), new NatsOperator()];
       const write = (name: string, text: string): string => {
         writeFileSync(join(out, name), text, { mode: 0o600 });
         return join(out, name);
@@ -244,7 +244,7 @@ describe("the external topology", () => {
         "--importers",
         `SHOP=${billing.publicKey}`,
       ]);
-      await using brokers = await TeamBrokers.plan(join(folder.path, "nats"), 1);
+      await using brokers = await TeamBrokers.plan(join(directory.path, "nats"), 1);
       await brokers.start(
         operator.configuration(
           users["streams.txt"]!.trim()
@@ -257,7 +257,7 @@ describe("the external topology", () => {
         brokers: { urls: brokers.urls, tlsSecret: "ca", usersSecret: "users" },
         members: { founders: 1, replicas: 1 },
       };
-      await using _running = await install(folder.path, values, { users, ca: { "ca.crt": ca } });
+      await using _running = await install(directory.path, values, { users, ca: { "ca.crt": ca } });
       await using client = await QuorateClient.connect({
         servers: brokers.urls,
         cluster: "quorate",

@@ -4,36 +4,36 @@ import { run } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, repositoryRoot } from "../../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
 // Bundling takes a second or two on two idle cores. A busy machine needs much longer.
 const BUNDLED_WITHIN_MS = 180_000;
 const WITHIN_MS = 60_000;
-const IMAGES_FOLDER = join(repositoryRoot, "infra/images");
+const IMAGES_DIRECTORY = join(repositoryRoot, "infra/images");
 const COMMANDS = ["backup-agent", "kv-gateway", "quorate", "quorate-health", "raft-node", "watch-fanout"];
 
 // Goal: the programs in the image need nothing else. Method: without Docker, the bundle runs in a directory that has no
 // node_modules above it.
 describe("the programs in the image", () => {
-  let folder: TemporaryFolder;
-  const program = (name: string): string => join(folder.path, "programs/opt/quorate", `${name}.js`);
+  let directory: TemporaryDirectory;
+  const program = (name: string): string => join(directory.path, "programs/opt/quorate", `${name}.js`);
 
   beforeAll(async () => {
-    folder = await temporaryFolder("bundle");
-    const bundling = [join(IMAGES_FOLDER, "bundle-programs.mjs"), folder.path];
+    directory = await temporaryDirectory("bundle");
+    const bundling = [join(IMAGES_DIRECTORY, "bundle-programs.mjs"), directory.path];
     const { exitCode, stderr } = await run(nodeExecutable, bundling, { timeoutMs: BUNDLED_WITHIN_MS });
     expect({ exitCode, stderr }).toEqual({ exitCode: 0, stderr: "" });
   }, BUNDLED_WITHIN_MS);
-  afterAll(() => folder[Symbol.asyncDispose]());
+  afterAll(() => directory[Symbol.asyncDispose]());
 
   it("are commands", () => {
-    expect(readdirSync(join(folder.path, "programs/usr/local/bin")).sort()).toEqual(
+    expect(readdirSync(join(directory.path, "programs/usr/local/bin")).sort()).toEqual(
       [...COMMANDS, "etcd", "etcdctl", "etcdutl"].sort(),
     );
   });
 
   it("name libiberty among their licences only if they have the prebuilt RocksDB", () => {
-    const programs = join(folder.path, "programs/opt/quorate");
+    const programs = join(directory.path, "programs/opt/quorate");
     const licences = readFileSync(join(programs, "THIRD-PARTY-LICENSES.txt"), "utf8");
     expect(licences.includes("libiberty")).toBe(readdirSync(programs).includes("rocksdb-avx2.node"));
   });
@@ -64,7 +64,7 @@ describe("the programs in the image", () => {
   it(
     "print the version as etcd does, if called by its name",
     async () => {
-      const link = join(folder.path, "etcd");
+      const link = join(directory.path, "etcd");
       symlinkSync(program("quorate"), link);
       const { stdout } = await run(nodeExecutable, [link, "--version"], { timeoutMs: WITHIN_MS });
       expect(stdout).toMatch(/^etcd Version: 3\.\d+\.\d+\nGit SHA: .+\nGo Version: .+\nGo OS\/Arch: .+\n$/);
@@ -97,7 +97,7 @@ describe("the programs in the image", () => {
 });
 
 describe("the Dockerfile", () => {
-  const lines = readFileSync(join(IMAGES_FOLDER, "Dockerfile"), "utf8")
+  const lines = readFileSync(join(IMAGES_DIRECTORY, "Dockerfile"), "utf8")
     .replaceAll("\\\n", " ")
     .split("\n")
     .filter((line) => line !== "" && !line.startsWith("#"));

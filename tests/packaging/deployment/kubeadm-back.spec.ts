@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 
 import { run } from "../../harness/child-process";
 import { repositoryRoot } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 /** Stands in for containerd's client. No container runs, and etcdutl restores a file and notes its arguments. */
 const CTR = `#!/bin/bash
@@ -41,7 +41,7 @@ function takenOver(root: string) {
 
 describe("quorate-kubeadm back", () => {
   it("gives up the writes since the switch only if it is told to", async () => {
-    await using root = await temporaryFolder("kubeadm");
+    await using root = await temporaryDirectory("kubeadm");
     const { call, read } = takenOver(root.path);
     expect(await call("back")).toMatchObject({
       exitCode: 1,
@@ -56,7 +56,7 @@ describe("quorate-kubeadm back", () => {
     [[], 0],
     [["start"], 1],
   ])("after the restore of a snapshot and %j exits with %i", async (between, exitCode) => {
-    await using root = await temporaryFolder("kubeadm");
+    await using root = await temporaryDirectory("kubeadm");
     const { call, read } = takenOver(root.path);
     const restore = ["restore", join(root.path, "data/saved.db"), "cp1=https://cp1:2380"];
     for (const words of [["freeze"], restore, ...between.map((word) => [word])])
@@ -68,7 +68,7 @@ describe("quorate-kubeadm back", () => {
 
 describe("quorate-kubeadm restore", () => {
   it("raises the revision by the clock, unless the image does that", async () => {
-    await using root = await temporaryFolder("kubeadm");
+    await using root = await temporaryDirectory("kubeadm");
     const { call, read, write } = takenOver(root.path);
     const restore = (...words: string[]) => call("restore", join(root.path, "data/saved.db"), ...words);
     const bumpAt = async (seconds: number): Promise<number> => {

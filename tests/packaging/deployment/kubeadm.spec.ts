@@ -12,7 +12,7 @@ import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 interface Probe {
   readonly httpGet: { readonly host: string; readonly path: string; readonly port: string };
@@ -30,8 +30,8 @@ interface StaticPod {
   };
 }
 
-const folder = join(repositoryRoot, "infra", "kubeadm");
-const manifest = readYaml(join(folder, "etcd.yaml")) as StaticPod;
+const directory = join(repositoryRoot, "infra", "kubeadm");
+const manifest = readYaml(join(directory, "etcd.yaml")) as StaticPod;
 const [, , ...flags] = manifest.spec.containers[0].command;
 
 /** The flags from kubeadm before its update to etcd 3.6. */
@@ -48,7 +48,7 @@ const nodeConfiguration = [
     kind: "InitConfiguration",
     localAPIEndpoint: { advertiseAddress: "10.0.0.11" },
     nodeRegistration: { name: "cp1", criSocket: "unix:///run/none" },
-    patches: { directory: join(folder, "patches") },
+    patches: { directory: join(directory, "patches") },
   },
   { apiVersion: "kubeadm.k8s.io/v1beta4", kind: "ClusterConfiguration", kubernetesVersion: "v1.34.0" },
 ];
@@ -65,7 +65,7 @@ async function asInPod(dataDir: string): Promise<readonly string[]> {
 
 describe("the static pod of kubeadm", () => {
   (findProgram("kubeadm") === undefined ? it.skip : it)("is what kubeadm makes of the patch", async () => {
-    await using place = await temporaryFolder("kubeadm");
+    await using place = await temporaryDirectory("kubeadm");
     const path = join(place.path, "configuration.json");
     await writeFile(path, nodeConfiguration.map((part) => JSON.stringify(part)).join("\n---\n"));
     const { stdout } = await run(
@@ -98,7 +98,7 @@ describe("the static pod of kubeadm", () => {
 
   // Method: the manifest's command runs as a process, with the addresses, ports and files of this test.
   it("answers its probes, and etcdctl with a certificate", async () => {
-    await using place = await temporaryFolder("kubeadm");
+    await using place = await temporaryDirectory("kubeadm");
     const [client, peer, metrics, nats] = (await freePorts(4)) as [number, number, number, number];
     const replaced: readonly (readonly [RegExp, string])[] = [
       [/10\.0\.0\.11/g, "127.0.0.2"],

@@ -27,13 +27,13 @@ export class LocalProcesses implements AsyncDisposable {
   readonly #running = new Map<string, { readonly child: ChildProcess; readonly output: CapturedOutput }>();
 
   private constructor(
-    private readonly folder: string,
+    private readonly directory: string,
     private readonly containers: readonly PlannedContainer[],
     private readonly ports: readonly number[],
   ) {}
 
-  static async start(folder: string, containers: readonly PlannedContainer[]): Promise<LocalProcesses> {
-    const all = new LocalProcesses(folder, containers, await freePorts(containers.length * PORTS.length));
+  static async start(directory: string, containers: readonly PlannedContainer[]): Promise<LocalProcesses> {
+    const all = new LocalProcesses(directory, containers, await freePorts(containers.length * PORTS.length));
     for (const { name } of containers) all.#start(name);
     return all;
   }
@@ -47,7 +47,7 @@ export class LocalProcesses implements AsyncDisposable {
   /** Kills a container, and starts it again with empty volumes. */
   async wipe(name: string): Promise<void> {
     await killAndWait(this.#running.get(name)!.child);
-    rmSync(join(this.folder, name), { recursive: true });
+    rmSync(join(this.directory, name), { recursive: true });
     this.#start(name);
   }
 
@@ -76,10 +76,10 @@ export class LocalProcesses implements AsyncDisposable {
   #start(name: string): void {
     const { command, mounts } = this.#container(name);
     for (const [path, files] of Object.entries(mounts)) {
-      mkdirSync(join(this.folder, name, path), { recursive: true });
+      mkdirSync(join(this.directory, name, path), { recursive: true });
       for (const [file, text] of Object.entries(files)) {
         const content = /\.(?:yaml|conf)$/.test(file) ? this.#here(name, text) : text;
-        writeFileSync(join(this.folder, name, path, file), content, { mode: 0o600 });
+        writeFileSync(join(this.directory, name, path, file), content, { mode: 0o600 });
       }
     }
     const { program, args, environment } = this.#launch(name, command);
@@ -102,7 +102,7 @@ export class LocalProcesses implements AsyncDisposable {
     const mounted = Object.keys(this.#container(name).mounts).join("|") || "(?!)";
     const own = (port: string): string => this.address(name, port).split(":")[1]!;
     return text
-      .replace(new RegExp(`(?<=^|[=" ])(?:${mounted})\\b`, "g"), (path) => join(this.folder, name, path))
+      .replace(new RegExp(`(?<=^|[=" ])(?:${mounted})\\b`, "g"), (path) => join(this.directory, name, path))
       .replace(ADDRESS, (all, host: string, port: string) => {
         if (host === "0" || host === "127") return this.address(name, port);
         return this.containers.some((other) => other.name === host) ? this.address(host, port) : all;

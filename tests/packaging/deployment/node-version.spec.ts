@@ -3,21 +3,21 @@ import { dirname, join } from "node:path";
 
 import { run } from "../../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
 // Goal: an installed package runs on the right Node, or says why not. Method: a copy of the scripts starts a made-up program, on a system
 // whose Node claims a version.
 describe("the command of an installed package", () => {
-  let folder: TemporaryFolder;
-  const path = (name: string): string => join(folder.path, name);
+  let directory: TemporaryDirectory;
+  const path = (name: string): string => join(directory.path, name);
   const INSTALLED = "quorate/services/quorate";
 
   beforeEach(async () => {
-    folder = await temporaryFolder("node-version");
+    directory = await temporaryDirectory("node-version");
     cpSync(join(repositoryRoot, "services/quorate/bin"), path(`${INSTALLED}/bin`), { recursive: true });
     write(`${INSTALLED}/dist/main.js`, "console.log(process.versions.node);");
   });
-  afterEach(() => folder[Symbol.asyncDispose]());
+  afterEach(() => directory[Symbol.asyncDispose]());
 
   it("runs on the Node of the PATH", async () => {
     writeNode("bin/node", "26.0.0");

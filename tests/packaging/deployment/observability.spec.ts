@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
 import { repositoryRoot } from "../../harness/repository";
-import { COMPOSE_FOLDER, readComposeFile } from "./compose-file";
+import { COMPOSE_DIRECTORY, readComposeFile } from "./compose-file";
 
 interface Dashboard {
   readonly panels: readonly {
@@ -16,8 +16,8 @@ interface ScrapeConfig {
   readonly dns_sd_configs?: readonly { readonly names: readonly string[]; readonly port: number }[];
 }
 
-const folder = join(COMPOSE_FOLDER, "observability");
-const read = (name: string): string => readFileSync(join(folder, name), "utf8");
+const directory = join(COMPOSE_DIRECTORY, "observability");
+const read = (name: string): string => readFileSync(join(directory, name), "utf8");
 /** Words of PromQL, and labels used here. */
 const OTHER_WORDS =
   /^(sum|topk|and|or|unless|on|label_replace|vector|time|clamp_max|max|max_over_time|min|by|rate|increase|histogram_quantile|up|le|job|instance|kind|service|method|server_id|alarm_type|grpc_\w+_?|service_name|span_name|\d+\w*)$/;

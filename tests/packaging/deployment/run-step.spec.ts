@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 import { CapturedOutput, isRunning } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { nodeExecutable, repositoryRoot } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 const MODULE = pathToFileURL(join(repositoryRoot, "infra/scripts/run-step.mjs")).href;
 const WITHIN_MS = 30_000;
@@ -16,8 +16,8 @@ const STUBBORN = 'trap "" TERM; sleep 600 & echo "$$ $!" > "$0.part"; mv "$0.par
 
 describe("a step of npm start", () => {
   it.each(["SIGINT", "SIGTERM"] as const)("leaves no process behind after %s", async (signal) => {
-    await using folder = await temporaryFolder("step");
-    const file = join(folder.path, "pids");
+    await using directory = await temporaryDirectory("step");
+    const file = join(directory.path, "pids");
     const program = `
       import { runStep } from ${JSON.stringify(MODULE)};
       await runStep("Installing", "sh", ["-c", ${JSON.stringify(STUBBORN)}, ${JSON.stringify(file)}], { stdio: "ignore" });

@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 import { run, type Finished } from "../../harness/child-process";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
 const timeoutMs = 60_000;
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), "utf8");
@@ -84,7 +84,7 @@ describe("what a release brings along", () => {
   it(
     "needs the system's newer libraries only in commands with a database",
     async () => {
-      await using folder = await temporaryFolder("old-libraries");
+      await using directory = await temporaryDirectory("old-libraries");
       const old = `const { dlopen } = process;
       process.dlopen = (module, path) => {
         if (path.includes("rocksdb")) throw new Error("libc.so.6: version GLIBC_2.34 not found");
@@ -121,7 +121,7 @@ describe("what a release brings along", () => {
         "0",
         "member",
         "--data-dir",
-        folder.path,
+        directory.path,
         ...urls,
       );
       expect(check.exitCode).toBe(1);

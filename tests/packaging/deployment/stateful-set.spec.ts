@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 
 import { readReplicas } from "../../../services/raft-node/src/membership/stateful-set";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { TestAuthority } from "../../harness/test-authority";
 
 // An intermediate CA, whose root the pod doesn't get.
@@ -13,9 +13,9 @@ const authority = new TestAuthority("kubernetes", new TestAuthority("company"));
 
 /** Asks a server that answers like an API server that is busy at first. tests/kubernetes asks the real one. */
 async function ask(spec: object, changes: Readonly<Record<string, string>> = {}): Promise<number> {
-  await using folder = await temporaryFolder("account");
+  await using directory = await temporaryDirectory("account");
   const files = { token: "secret", namespace: "store", "ca.crt": authority.pair.cert, ...changes };
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(folder.path, name), text);
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(directory.path, name), text);
   let requests = 0;
   await using server = createServer(authority.issue(), ({ url, headers }, response) => {
     const isKnown = url === "/apis/apps/v1/namespaces/store/statefulsets/db/scale";
@@ -25,7 +25,7 @@ async function ask(spec: object, changes: Readonly<Record<string, string>> = {})
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const port = String((server.address() as AddressInfo).port);
-  return await readReplicas("db", folder.path, {
+  return await readReplicas("db", directory.path, {
     KUBERNETES_SERVICE_HOST: "127.0.0.1",
     KUBERNETES_SERVICE_PORT: port,
   });

@@ -10,10 +10,10 @@ import { parseMemberOptions } from "../../../services/member/src/options/member-
 import { run } from "../../harness/child-process";
 import { findProgram } from "../../harness/etcd-server";
 import { repositoryRoot } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 
-const folder = join(repositoryRoot, "infra", "systemd");
-const units = readdirSync(folder).filter((file) => file.endsWith(".service"));
+const directory = join(repositoryRoot, "infra", "systemd");
+const units = readdirSync(directory).filter((file) => file.endsWith(".service"));
 const ours = units.filter((file) => file !== "quorate-broker.service");
 
 /** Exit codes for faults that another start can't fix, such as bad options. */
@@ -98,10 +98,10 @@ describe("the systemd units", () => {
   (findProgram("systemd-analyze") === undefined ? it.skip : it)(
     "have nothing that systemd would complain about",
     async () => {
-      await using place = await temporaryFolder("units");
+      await using place = await temporaryDirectory("units");
       for (const file of units) {
         const path = join(place.path, file.replace("@.", "@1."));
-        copyFileSync(join(folder, file), path);
+        copyFileSync(join(directory, file), path);
         // systemd-analyze also looks for the program, which is not installed here.
         writeFileSync(path, textOf(file).replace(/^(Exec\w+)=\S+/gm, "$1=/bin/true"));
         const { exitCode, stderr } = await run("systemd-analyze", ["verify", "--man=no", path], {
@@ -115,7 +115,7 @@ describe("the systemd units", () => {
 });
 
 function textOf(file: string): string {
-  return readFileSync(join(folder, file), "utf8");
+  return readFileSync(join(directory, file), "utf8");
 }
 
 function settingOf(file: string, name: string): string | undefined {

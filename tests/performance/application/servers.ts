@@ -7,7 +7,7 @@ import { succeed } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { JetStreamCluster } from "../../harness/jetstream-cluster";
 import { KeptProcess } from "../../harness/supervised-process";
-import { certificatesFolder } from "../../harness/operator";
+import { certificatesDirectory } from "../../harness/operator";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
 import { NATS_SERVER } from "../../harness/team-brokers";
@@ -41,7 +41,7 @@ function start(cleanUp: AsyncDisposableStack, logPath: string, ...command: strin
  * @param build The workspace of another build, whose services and client library are used.
  */
 async function startServices(cleanUp: AsyncDisposableStack, build?: string): Promise<Servers> {
-  const certificates = cleanUp.use(await certificatesFolder()).path;
+  const certificates = cleanUp.use(await certificatesDirectory()).path;
   const at = (...names: string[]): string => join(certificates, ...names);
   const cluster = "bench";
   const nodes = ["n1", "n2", "n3"];
@@ -116,7 +116,7 @@ async function startMembers(cleanUp: AsyncDisposableStack): Promise<Servers> {
 }
 
 async function startRedis(cleanUp: AsyncDisposableStack): Promise<Servers> {
-  const certificates = cleanUp.use(await certificatesFolder()).path;
+  const certificates = cleanUp.use(await certificatesDirectory()).path;
   const at = (name: string): string => join(certificates, name);
   const ports = await freePorts(3);
   const password = "secret";
@@ -155,7 +155,7 @@ async function startRedis(cleanUp: AsyncDisposableStack): Promise<Servers> {
 }
 
 async function startJetStream(cleanUp: AsyncDisposableStack): Promise<Servers> {
-  const certificates = cleanUp.use(await certificatesFolder()).path;
+  const certificates = cleanUp.use(await certificatesDirectory()).path;
   const cluster = cleanUp.use(await JetStreamCluster.start("always", certificates));
   if (!cluster.isSynced)
     throw new Error("The nats-server on the PATH is older than 2.10, and has no `sync_interval`.");

@@ -1,7 +1,7 @@
 import { clientTls } from "../../harness/certificate-directory";
 import { EtcdClient } from "../../harness/etcd-client";
 import { EtcdServer } from "../../harness/etcd-server";
-import { certificatesFolder } from "../../harness/operator";
+import { certificatesDirectory } from "../../harness/operator";
 import { startSecuredMembers } from "../stacked-members";
 import type { Door } from "./connection";
 
@@ -32,7 +32,7 @@ export async function startStore(
   flags: readonly string[],
 ): Promise<Store> {
   if (isEtcd) {
-    const certificates = cleanUp.use(await certificatesFolder()).path;
+    const certificates = cleanUp.use(await certificatesDirectory()).path;
     const etcd = cleanUp.use(await EtcdServer.start(members, flags, { certificates }));
     const door: Store["door"] = async (_, member = "leader") => ({
       way: "gRPC",

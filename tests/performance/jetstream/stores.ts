@@ -1,7 +1,7 @@
 import { run } from "../../harness/child-process";
 import { EtcdServer, etcdProgram } from "../../harness/etcd-server";
 import { JetStreamCluster } from "../../harness/jetstream-cluster";
-import { certificatesFolder } from "../../harness/operator";
+import { certificatesDirectory } from "../../harness/operator";
 import { processTree } from "../../harness/process-tree";
 import type { TargetAddress } from "../load-target";
 import { startSecuredMembers } from "../stacked-members";
@@ -44,7 +44,7 @@ async function startQuorate(cleanUp: AsyncDisposableStack): Promise<Members> {
 }
 
 async function startJetStream(cleanUp: AsyncDisposableStack, sync: "always" | "default"): Promise<Members> {
-  const certificates = cleanUp.use(await certificatesFolder()).path;
+  const certificates = cleanUp.use(await certificatesDirectory()).path;
   const cluster = cleanUp.use(await JetStreamCluster.start(sync, certificates));
   if (sync === "always" && !cluster.isSynced)
     throw new Error("The nats-server on the PATH is older than 2.10, and has no `sync_interval`.");
@@ -56,7 +56,7 @@ async function startJetStream(cleanUp: AsyncDisposableStack, sync: "always" | "d
 }
 
 async function startEtcd(cleanUp: AsyncDisposableStack): Promise<Members> {
-  const certificates = cleanUp.use(await certificatesFolder()).path;
+  const certificates = cleanUp.use(await certificatesDirectory()).path;
   const etcd = cleanUp.use(await EtcdServer.start(MEMBERS, [], { certificates }));
   const members = etcd.addresses.map((address, at): Member => ({
     address: { door: "grpc", address, certificates },

@@ -1,13 +1,13 @@
 /** The ground truth about backups: what each really contains, and which can be restored. It shares no code with the product's search for chains. */
 import { decodeManifest, partsOfName, type BackupKey, type Manifest } from "@quorate/backup";
 import type { AgentFacts } from "./participants";
-import { folderOf, type Target } from "./target";
+import { directoryOf, type Target } from "./target";
 import type { State } from "./truth";
 
 export interface TrueBackup {
   readonly id: string;
   /** The directory that contains the backup's blobs. */
-  readonly folder: string;
+  readonly directory: string;
   readonly manifest: Manifest;
   /** The state with which it ends. */
   readonly state: State;
@@ -58,13 +58,13 @@ export class Ledger {
     if (manifest.kind === "incremental") this.#segmentEnds.set(end, state);
     const { rollbacks } = branch!;
     const sizes = new Map<string, number>();
-    for (const blob of ["data", "manifest"].map((suffix) => `${folderOf(name)}/${suffix}`)) {
+    for (const blob of ["data", "manifest"].map((suffix) => `${directoryOf(name)}/${suffix}`)) {
       if (this.#written.has(blob)) sizes.set(blob, this.#written.get(blob)!.length);
       this.#written.delete(blob);
     }
     const backup = {
       id,
-      folder: folderOf(name),
+      directory: directoryOf(name),
       manifest,
       state,
       rollbacks,
@@ -114,8 +114,8 @@ export class Ledger {
   }
 }
 
-export function blobOf({ folder }: TrueBackup, part: string): string {
-  return `${folder}/${part}`;
+export function blobOf({ directory }: TrueBackup, part: string): string {
+  return `${directory}/${part}`;
 }
 
 /** Returns those of `backups` that can be restored, because their whole chain is in `backups`. */

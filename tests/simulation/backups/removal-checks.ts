@@ -3,7 +3,7 @@ import { partsOfName } from "@quorate/backup";
 import { supersedes } from "@quorate/lineage";
 import type { AgentFacts } from "./participants";
 import { blobOf, isMerged, newestRevisionOf, restorableOf, type TrueBackup } from "./ledger";
-import { folderOf } from "./target";
+import { directoryOf } from "./target";
 import type { Life } from "./truth";
 import { DAY, NOTICE_MS, SECOND } from "./times";
 import type { World } from "./world";
@@ -19,7 +19,7 @@ export function checkDeletion(world: World, agent: AgentFacts, name: string, isO
   // The marker blobs in a directory of segments contain no data. If they are deleted too early, a restore shows it.
   if (id === undefined) return;
   if (part === "manifest") return checkRemoval(world, agent, ledger.backups.get(id)!);
-  if (target.blobs.has(`${folderOf(name)}/manifest`))
+  if (target.blobs.has(`${directoryOf(name)}/manifest`))
     return world.report(`${agent.name} deletes ${name} before its manifest`);
   if (isOwner) return;
   // Two agents of a cluster may remove one backup at the same time.

@@ -137,8 +137,8 @@ async function checkNewest({ operator, history, made: backups, restorable }: His
   const request = { target: "newest", history } as const;
   const result = await runRestore(operator, request);
   if (restorable.length === 0) return;
-  const { unfinished, emptyFolders = [] } = await operator.repository.list();
-  const isTargetClean = ledger.isSound && unfinished.length + emptyFolders.length === 0;
+  const { unfinished, emptyDirectories = [] } = await operator.repository.list();
+  const isTargetClean = ledger.isSound && unfinished.length + emptyDirectories.length === 0;
   if (result.outcome instanceof Error && isTargetClean && restorable.includes(backups.at(-1)!))
     throw violation(request, result, "a sound backup is refused");
   const last = result.states.at(-1)?.last;

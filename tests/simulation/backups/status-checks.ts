@@ -92,8 +92,8 @@ async function restoreNewest(operator: Operator, history: string | undefined): P
     const { time, revision } = partsOfId(id)!;
     return time > offer.point.createdAt - SECOND || revision > offer.point.revision;
   };
-  const hasEmptyFolder = (contents.emptyFolders ?? []).length > 0;
-  return hasEmptyFolder || unread.some(isInDoubt) ? await operator.restore(requestForPlan(offer)) : outcome;
+  const hasEmptyDirectory = (contents.emptyDirectories ?? []).length > 0;
+  return hasEmptyDirectory || unread.some(isInDoubt) ? await operator.restore(requestForPlan(offer)) : outcome;
 }
 
 /** Returns the part of a backup's age that the lag omits. An agent knows the age of an earlier agent's backup only from its date, so it misses the time by which the clock has been set back since. */

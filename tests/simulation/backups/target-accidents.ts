@@ -5,7 +5,7 @@ import { restartAgents, type Accident } from "./agent-accidents";
 import { blobOf, isMerged, restorableOf } from "./ledger";
 import { Operator } from "./operator";
 import { checkRestores } from "./restore-checks";
-import { folderOf } from "./target";
+import { directoryOf } from "./target";
 import { Violation } from "./violation";
 import { SECOND } from "./times";
 import type { World } from "./world";
@@ -44,7 +44,7 @@ function refuse(world: World, name: string): void {
 /** Deletes the whole backup to which a blob belongs. */
 function loseBackup({ target }: World, name: string): void {
   if (partsOfName(name) === undefined) return void target.blobs.delete(name);
-  for (const other of target.blobs.keys()) if (folderOf(other) === folderOf(name)) target.blobs.delete(other);
+  for (const other of target.blobs.keys()) if (directoryOf(other) === directoryOf(name)) target.blobs.delete(other);
 }
 
 function truncate({ target }: World, name: string): void {
@@ -82,7 +82,7 @@ export const TARGET_ACCIDENTS = {
     target.blobs.set(name, { ...blob, bytes, rottedAt: time.now() });
   }),
   "a blob is refused": onRandomBlob(refuse),
-  "a folder is refused": onRandomBlob((world, name) => refuse(world, folderOf(name))),
+  "a folder is refused": onRandomBlob((world, name) => refuse(world, directoryOf(name))),
   "a blob only looks unreadable": onRandomBlob(({ target }, name) => target.suspected.add(name)),
   "the target is down": (world) => {
     const { target } = world;

@@ -35,7 +35,7 @@ export class Target implements BlobStore {
   }
 
   isRefused(name: string): boolean {
-    return this.refused.size > 0 && (this.refused.has(name) || this.refused.has(folderOf(name)));
+    return this.refused.size > 0 && (this.refused.has(name) || this.refused.has(directoryOf(name)));
   }
 
   async write(name: string, content: AsyncIterable<Uint8Array>): Promise<BlobInfo> {
@@ -59,7 +59,7 @@ export class Target implements BlobStore {
 
   async *list(
     prefix: string,
-    skipped?: (folder: BlobUnreadableError) => void,
+    skipped?: (directory: BlobUnreadableError) => void,
     hints?: ListHints,
   ): AsyncGenerator<BlobInfo> {
     yield* this.listNow(prefix, skipped, hints);
@@ -68,7 +68,7 @@ export class Target implements BlobStore {
   /** Reads each blob only when the iteration reaches it, because a listing is no snapshot. */
   *listNow(
     prefix: string,
-    skipped?: (folder: BlobUnreadableError) => void,
+    skipped?: (directory: BlobUnreadableError) => void,
     { startAfter = "" }: ListHints = {},
   ): Generator<BlobInfo> {
     for (const name of [...this.blobs.keys()]
@@ -76,8 +76,8 @@ export class Target implements BlobStore {
       .sort()) {
       const blob = this.blobs.get(name);
       if (blob === undefined) continue;
-      if (this.refused.size > 0 && this.refused.has(folderOf(name))) {
-        const refusal = new BlobUnreadableError(this.place, folderOf(name), "permission denied");
+      if (this.refused.size > 0 && this.refused.has(directoryOf(name))) {
+        const refusal = new BlobUnreadableError(this.place, directoryOf(name), "permission denied");
         if (skipped === undefined) throw refusal;
         skipped(refusal);
         continue;
@@ -92,7 +92,7 @@ export class Target implements BlobStore {
   }
 
   remove(name: string): void {
-    if (this.refused.has(folderOf(name))) throw new BlobStoreError(this.place, "permission denied");
+    if (this.refused.has(directoryOf(name))) throw new BlobStoreError(this.place, "permission denied");
     this.blobs.delete(name);
     this.refused.delete(name);
   }
@@ -104,7 +104,7 @@ export class Target implements BlobStore {
   async [Symbol.asyncDispose](): Promise<void> {}
 }
 
-export function folderOf(name: string): string {
+export function directoryOf(name: string): string {
   return name.slice(0, name.lastIndexOf("/"));
 }
 

@@ -5,7 +5,7 @@ import {
   storedOrderOf,
   type QueryResponses,
   type Drawn,
-  type Folder,
+  type DiskState,
   type MemberRecord,
   type Question,
   type Wait,
@@ -165,7 +165,7 @@ export class MachineProcess extends NodeHost {
     return Promise.resolve(this.machine.volume.order !== undefined);
   }
 
-  override folder(): Folder {
+  override readDirectory(): DiskState {
     const { record, order, anchor, hasQuarantined } = this.machine.volume;
     return {
       ...{

@@ -35,13 +35,13 @@ export class Machine {
     const role = name[0] === "s" ? ["--join", "--standby"] : ["--initial-cluster", "n1,n2,n3"];
     const site = world.hasSites ? ["--site", name[0]!, "--auto-heal"] : [];
     this.options = parseNodeOptions(
-      ["--name", name, "--cluster", "sim", "--data-dir", this.folder, ...role, ...site],
+      ["--name", name, "--cluster", "sim", "--data-dir", this.directory, ...role, ...site],
       {},
     );
   }
 
   /** No such directory exists, so the product finds no files there. */
-  get folder(): string {
+  get directory(): string {
     return `/simulated/${this.name}`;
   }
 

@@ -202,12 +202,12 @@ export class Operator {
 
   /** Surveys the members. A running raft-node reports only on its own cluster. For a stopped one, the command queries each listed member through the brokers. */
   #survey(origin: Machine): SurveyResponse[] {
-    const { node, folder, volume } = origin;
+    const { node, directory, volume } = origin;
     const { record } = volume;
     if (record.membership.state !== "active") return [];
     const own = node
-      ? surveyFromStatus(node.status(), record, folder)
-      : surveyFromCopy(volume.copy(), record, { folder, where: folder });
+      ? surveyFromStatus(node.status(), record, directory)
+      : surveyFromCopy(volume.copy(), record, { directory, where: directory });
     const others = this.#reachableCopies(origin)
       .filter(({ machine, memberId }) => machine !== origin && own.members!.some(({ id }) => id === memberId))
       .filter(({ clusterId }) => node === undefined || clusterId === own.copy.lineage.clusterId);
@@ -249,9 +249,9 @@ export class Operator {
   }
 }
 
-function toRecoveryDirectory({ folder, volume, process }: Machine): RecoveryDirectory {
+function toRecoveryDirectory({ directory, volume, process }: Machine): RecoveryDirectory {
   return {
-    path: folder,
+    path: directory,
     record: volume.record,
     ids: volume.anchor,
     isSeparateNode: true,

@@ -3,7 +3,7 @@ import {
   NO_RECORD,
   statesOf,
   type Corruption,
-  type Folder,
+  type DiskState,
   type InPlaceOrder,
   type MemberRecord,
 } from "@quorate/lifecycle";
@@ -79,7 +79,7 @@ export interface Disk {
   inPlaceOrder?: InPlaceOrder | undefined;
   /** What etcd's restore has left. The members of one restore share `data.origin`. */
   etcd?:
-    { readonly member: NonNullable<Folder["etcd"]>; readonly mark: number; readonly data: Data } | undefined;
+    { readonly member: NonNullable<DiskState["etcd"]>; readonly mark: number; readonly data: Data } | undefined;
 }
 
 /** A member's directory, a backup, or quarantined data. */

@@ -17,10 +17,10 @@ export async function checkRecordFiles(record: MemberRecord, isSeparateNode: boo
   shapes.add(shape);
   const root = await mkdtemp(join(tmpdir(), "quorate-life-"));
   try {
-    const folder = join(root, "data");
-    if (isSeparateNode) writeRecord(folder, record);
-    else await writeMemberRecord(folder, record);
-    const [written, read] = [record, (isSeparateNode ? readRecord : readMemberRecord)(folder)].map((version) =>
+    const directory = join(root, "data");
+    if (isSeparateNode) writeRecord(directory, record);
+    else await writeMemberRecord(directory, record);
+    const [written, read] = [record, (isSeparateNode ? readRecord : readMemberRecord)(directory)].map((version) =>
       jsonWithIds(version),
     );
     check(

@@ -11,7 +11,7 @@ import {
   type QueryResponses,
   type Drawn,
   type Flags,
-  type Folder,
+  type DiskState,
   type MemberList,
   type MemberRecord,
   type Network,
@@ -95,7 +95,7 @@ export class StartHost implements LifecycleHost {
     return world.origins.length === 0 && flags.founders.length > 1 ? { ...flags, callWaitMs: 0 } : flags;
   }
 
-  folder(): Folder {
+  readDirectory(): DiskState {
     const { disk, name: path } = this.machine;
     this.#steps += 1;
     check(this.#steps < STEPS_MAX, () => `${path} decides without end`);

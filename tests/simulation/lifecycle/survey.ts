@@ -64,10 +64,10 @@ export function surveyFrom(machine: Machine, local: readonly Holder[]): SurveyWi
   };
 }
 
-function describeForSurvey(dataCopy: Holder, folder: string | undefined): FoundData {
+function describeForSurvey(dataCopy: Holder, directory: string | undefined): FoundData {
   const stored = dataCopy.disk.data!.compacted === undefined ? "whole" : "compacted";
   const description = foundIn(dataCopy, dataCopy instanceof Machine && dataCopy.node ? "running" : stored);
   // The model has no short logs. A corrupt state, too, keeps a log from going on in place.
   const copy = { ...description, isLogShort: dataCopy.disk.corruption !== undefined };
-  return folder !== undefined && dataCopy.kind !== "backup" ? { ...copy, folder } : copy;
+  return directory !== undefined && dataCopy.kind !== "backup" ? { ...copy, directory } : copy;
 }

@@ -10,7 +10,7 @@ import { readExpectedVoters, readSources } from "@quorate/raft-node";
 import { succeed } from "../../harness/child-process";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { packed, unpacked } from "./archives";
 import { ask, contentsOf, eventsOf, QUEUE, type Ancestor, type Records } from "./records-scenario";
 import { EtcdClient } from "../../harness/etcd-client";
@@ -19,17 +19,17 @@ import { untilWritable } from "../../harness/until-writable";
 import { observe, type Observation } from "./data-scenario";
 import { expectedOf as observationIn } from "./open-data";
 
-function expectedOf(folder: TemporaryFolder): Records {
-  return JSON.parse(readFileSync(join(folder.path, "expected.json"), "utf8")) as Records;
+function expectedOf(directory: TemporaryDirectory): Records {
+  return JSON.parse(readFileSync(join(directory.path, "expected.json"), "utf8")) as Records;
 }
 
 describe.each(readdirSync(packed).filter((name) => name.includes("-records.")))(
   "the release of %s",
   (name) => {
     it("has left a timeline, a quota and a queue that this build goes on with", async () => {
-      const folder = await unpacked(name);
-      const { contents, events } = expectedOf(folder);
-      await using cluster = await QuorateCluster.start({ members: 1, folder, keepData: true });
+      const directory = await unpacked(name);
+      const { contents, events } = expectedOf(directory);
+      await using cluster = await QuorateCluster.start({ members: 1, directory, keepData: true });
       expect(await contentsOf(cluster)).toEqual(contents);
       expect(events).not.toEqual([]);
       expect(await eventsOf(cluster)).toEqual(expect.arrayContaining([...events]));
@@ -52,12 +52,12 @@ describe.each(readdirSync(packed).filter((name) => name.includes("-records.")))(
 
     it("has left backups that this build restores up to the last one, which adds no revision", async () => {
       await using archive = await unpacked(name);
-      const folder = await temporaryFolder("restored");
+      const directory = await temporaryDirectory("restored");
       await succeed(nodeExecutable, [
         ...[serviceMain("quorate"), "restore", "--keep-revisions", "--from", join(archive.path, "backups")],
-        ...["--layout", "dev", "--members", "1", "--data-dir", join(folder.path, "data")],
+        ...["--layout", "dev", "--members", "1", "--data-dir", join(directory.path, "data")],
       ]);
-      await using cluster = await QuorateCluster.start({ members: 1, folder, keepData: true });
+      await using cluster = await QuorateCluster.start({ members: 1, directory, keepData: true });
       expect(await contentsOf(cluster)).toEqual(expectedOf(archive).contents);
     });
 

@@ -34,9 +34,9 @@ async function expectWholeAfter(
   interrupt: (cluster: QuorateCluster, original: string, nodeDir: string) => Promise<void>,
 ): Promise<void> {
   await using archive = await unpacked(`${release}-1.tar.gz`);
-  const folder = await unpacked(`${release}-1.tar.gz`);
+  const directory = await unpacked(`${release}-1.tar.gz`);
   const flags = ["--ballast-bytes", `${BALLAST_BYTES}`];
-  await using cluster = await QuorateCluster.start({ members: 1, folder, keepData: true, flags });
+  await using cluster = await QuorateCluster.start({ members: 1, directory, keepData: true, flags });
   const nodeDir = join(cluster.dataDir, "n1");
   for (const name of PROCESSES) await cluster.tell("kill", name);
   rmSync(nodeDir, { recursive: true });

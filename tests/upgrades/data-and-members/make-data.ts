@@ -6,7 +6,7 @@ import { EtcdClient } from "../../harness/etcd-client";
 import { settledMemberStates } from "../../harness/member-states";
 import { OtherBuild } from "../../harness/other-build";
 import type { QuorateCluster, QuorateOptions } from "../../harness/quorate-cluster";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { pack } from "./archives";
 import { addUsers, observe, playScene } from "./data-scenario";
 import { writeRecoveredMember } from "./recovered-scenario";
@@ -20,10 +20,10 @@ import { AS_STANDBY, letOneServeAlone, ownSite, startIn, switchTo } from "./topo
  * @param built A workspace in which that commit is built already.
  */
 async function makeData(commit: string, built: string | undefined): Promise<void> {
-  await using folder = await temporaryFolder("make-data");
-  const build = built ?? (await buildEarlier(commit, join(folder.path, "build")));
+  await using directory = await temporaryDirectory("make-data");
+  const build = built ?? (await buildEarlier(commit, join(directory.path, "build")));
   const archive = async (name: string, write: (kept: string) => Promise<object>): Promise<void> => {
-    const kept = join(folder.path, name);
+    const kept = join(directory.path, name);
     mkdirSync(kept);
     writeFileSync(join(kept, "expected.json"), JSON.stringify(await write(kept), null, 1));
     dropReports(kept);
@@ -72,18 +72,18 @@ async function writeKeys(cluster: QuorateCluster): Promise<object> {
 }
 
 /** Deletes files that are never read again: logs of the engine, its lock file, and the reserved disk space. */
-function dropReports(folder: string): void {
-  for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {
+function dropReports(directory: string): void {
+  for (const entry of readdirSync(directory, { recursive: true, withFileTypes: true })) {
     if (/^(LOG(\.old.*)?|LOCK|ballast)$/.test(entry.name)) rmSync(join(entry.parentPath, entry.name));
   }
 }
 
 /** The timeline and the sources name the store of the backups. Its path becomes relative, so that the archive has no path of this machine. */
-function dropPath(folder: string): void {
-  for (const name of readdirSync(folder, { recursive: true, encoding: "utf8" })) {
-    const path = join(folder, name);
+function dropPath(directory: string): void {
+  for (const name of readdirSync(directory, { recursive: true, encoding: "utf8" })) {
+    const path = join(directory, name);
     if (/(?:timeline|sources|expected)\.json$/.test(name))
-      writeFileSync(path, readFileSync(path, "utf8").replaceAll(`${folder}/`, ""));
+      writeFileSync(path, readFileSync(path, "utf8").replaceAll(`${directory}/`, ""));
   }
 }
 

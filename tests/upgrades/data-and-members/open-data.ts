@@ -6,12 +6,12 @@ import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { settledMemberStates } from "../../harness/member-states";
 import { QuorateCluster } from "../../harness/quorate-cluster";
-import type { TemporaryFolder } from "../../harness/temporary-directory";
+import type { TemporaryDirectory } from "../../harness/temporary-directory";
 import { RELEASES, packed, unpacked } from "./archives";
 import { errorOfPast, observe, type Observation } from "./data-scenario";
 
-export function expectedOf(folder: TemporaryFolder): Observation {
-  return JSON.parse(readFileSync(join(folder.path, "expected.json"), "utf8")) as Observation;
+export function expectedOf(directory: TemporaryDirectory): Observation {
+  return JSON.parse(readFileSync(join(directory.path, "expected.json"), "utf8")) as Observation;
 }
 
 /** Overwrites and deletes large values of the earlier build, and checks that past revisions don't change. */
@@ -45,9 +45,9 @@ export function declareOpening(name: string): void {
   let expected: Observation;
 
   beforeAll(async () => {
-    const folder = await unpacked(name);
-    expected = expectedOf(folder);
-    cluster = await QuorateCluster.start({ members, folder, keepData: true });
+    const directory = await unpacked(name);
+    expected = expectedOf(directory);
+    cluster = await QuorateCluster.start({ members, directory, keepData: true });
     client = new EtcdClient({ address: cluster.address() });
   }, 60_000);
 

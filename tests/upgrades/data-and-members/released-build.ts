@@ -3,27 +3,27 @@ import { join } from "node:path";
 import { buildEarlier, hasCommit } from "../../harness/earlier-build";
 import { serviceMain } from "../../harness/repository";
 import type { SecuredMembers } from "../../harness/secured-members";
-import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
 const SCENARIO_MS = 600_000;
 
 /** The build of a released commit. It is made once, before the tests of the spec that creates this object. */
 export class ReleasedBuild {
   readonly #hasCommit: boolean;
-  #folder: TemporaryFolder | undefined;
+  #directory: TemporaryDirectory | undefined;
 
   constructor(commit: string) {
     this.#hasCommit = hasCommit(commit);
     if (!this.#hasCommit) return;
     beforeAll(async () => {
-      this.#folder = await temporaryFolder("released-build");
+      this.#directory = await temporaryDirectory("released-build");
       await buildEarlier(commit, this.workspace);
     }, 180_000);
-    afterAll(() => this.#folder?.[Symbol.asyncDispose](), 60_000);
+    afterAll(() => this.#directory?.[Symbol.asyncDispose](), 60_000);
   }
 
   get workspace(): string {
-    return join(this.#folder!.path, "build");
+    return join(this.#directory!.path, "build");
   }
 
   /** The path of its `quorate`. */

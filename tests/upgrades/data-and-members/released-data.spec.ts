@@ -13,9 +13,9 @@ describe.each(SCENES.filter(isOfRelease))("data of a release: %s", declareOpenin
 // three such members, and the keys whose writes they had acknowledged.
 describe("a cluster that an earlier build could no longer run", () => {
   it("starts with this build and has all acknowledged writes", async () => {
-    const folder = await unpacked("c5cd317-long-key.tar.gz");
-    const acknowledged = JSON.parse(readFileSync(join(folder.path, "expected.json"), "utf8")) as string[];
-    await using cluster = await QuorateCluster.start({ members: 3, folder, keepData: true });
+    const directory = await unpacked("c5cd317-long-key.tar.gz");
+    const acknowledged = JSON.parse(readFileSync(join(directory.path, "expected.json"), "utf8")) as string[];
+    await using cluster = await QuorateCluster.start({ members: 3, directory, keepData: true });
     const client = new EtcdClient({ address: cluster.address() });
     const { kvs } = await client.range({ key: Buffer.from([0]), rangeEnd: Buffer.from([0]), keysOnly: true });
     const key = Buffer.from("k".repeat(300_000));

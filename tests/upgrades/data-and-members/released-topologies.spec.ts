@@ -33,11 +33,11 @@ async function expectResponses(cluster: QuorateCluster, expected: Observation): 
   it.each(archivesOf("witness"))(
     "keep what one member wrote alone, and then survive its loss: %s",
     async (name) => {
-      const folder = await unpacked(name);
-      const directory = join(folder.path, WITNESS);
+      const dir = await unpacked(name);
+      const directory = join(dir.path, WITNESS);
       const [object] = readdirSync(directory);
       const stored = await new DirectoryStore(directory).read(object!, new AbortController().signal);
-      await using cluster = await startIn(folder.path, { members: 2, folder, keepData: true });
+      await using cluster = await startIn(dir.path, { members: 2, directory: dir, keepData: true });
       expect(stored).toMatchObject({
         kind: "claimed",
         half: [BigInt(`0x${cluster.process("n1").memberId}`)],
@@ -48,7 +48,7 @@ async function expectResponses(cluster: QuorateCluster, expected: Observation): 
       );
       await cluster.tell("kill", "n1");
       await cluster.untilWritable(WAIT.withinMs);
-      await expectResponses(cluster, expectedOf(folder));
+      await expectResponses(cluster, expectedOf(dir));
     },
     TEST_MS,
   );
@@ -58,14 +58,14 @@ describe("data of a release with a standby", () => {
   it.each(archivesOf("standby"))(
     "keep the roles after a switch, and switch back: %s",
     async (name) => {
-      const folder = await unpacked(name);
+      const directory = await unpacked(name);
       await using cluster = await QuorateCluster.start({
         members: 2,
-        folder,
+        directory,
         keepData: true,
         environment: AS_STANDBY,
       });
-      await expectResponses(cluster, expectedOf(folder));
+      await expectResponses(cluster, expectedOf(directory));
 
       await using voter = new OtherBuild(repositoryRoot, cluster, ownSite);
       await switchTo(cluster, "n1", voter);

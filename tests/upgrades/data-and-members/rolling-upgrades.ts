@@ -16,7 +16,7 @@ import { start, type ReleasedBuild } from "./released-build";
 import { run, succeed } from "../../harness/child-process";
 import { diskFaultsEnvironment, stallSyncs } from "../../harness/disk-faults";
 import { MemberCluster } from "../../harness/member-cluster";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { untilWritable } from "../../harness/until-writable";
 import { addUsers, observe, playScene } from "./data-scenario";
 
@@ -130,9 +130,9 @@ export function declareRollingUpgrades(release: ReleasedBuild): void {
 
   release.scenario("refuses the upgraded data and its backups, and goes on from a snapshot", async () => {
     await using members = await MemberCluster.plan({ members: 1, program: release.program });
-    await using folder = await temporaryFolder("backups");
-    const target = join(folder.path, "backups");
-    const snapshot = join(folder.path, "snapshot.db");
+    await using directory = await temporaryDirectory("backups");
+    const target = join(directory.path, "backups");
+    const snapshot = join(directory.path, "snapshot.db");
     const { address, dataDir, peerUrl } = members.planOf("m1");
     using cleanUp = new DisposableStack();
     const client = cleanUp.adopt(new EtcdClient({ address }), (one) => one.close());

@@ -27,8 +27,8 @@ describe("a member with data of a newer build", () => {
   let cluster: QuorateCluster;
 
   beforeAll(async () => {
-    const folder = await unpacked(SCENES.find((name) => name.includes("-1."))!);
-    cluster = await QuorateCluster.start({ members: 1, folder, keepData: true });
+    const directory = await unpacked(SCENES.find((name) => name.includes("-1."))!);
+    cluster = await QuorateCluster.start({ members: 1, directory, keepData: true });
     await cluster.tell("kill", "n1");
   }, 60_000);
 

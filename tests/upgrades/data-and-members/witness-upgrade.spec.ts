@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { WriteLoad } from "../../e2e/support/write-load";
 import { serviceMain } from "../../harness/repository";
 import { SecuredMembers } from "../../harness/secured-members";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { BOTH, untilNoted, untilOneObject, untilProtected } from "../../harness/witnessed-pair";
 import { ReleasedBuild, start } from "./released-build";
 import { lastCommit } from "../../harness/earlier-build";
@@ -16,7 +16,7 @@ describe("two members of the last release with a witness", () => {
   const release = new ReleasedBuild(lastCommit);
 
   release.scenario("are upgraded one at a time, and survive the loss of either in between", async () => {
-    await using store = await temporaryFolder("witness");
+    await using store = await temporaryDirectory("witness");
     const flags = [`--witness=file://${store.path}`, "--election-timeout=1000"];
     await using cluster = await SecuredMembers.plan({ members: 2, flags, program: release.program });
     const { members, operator } = cluster;

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { runInNewContext } from "node:vm";
 import ts from "typescript";
 
-import { chartFolder } from "../../packaging/deployment/chart/render-chart";
+import { chartDirectory } from "../../packaging/deployment/chart/render-chart";
 import { run } from "../../harness/child-process";
 import { read } from "./release";
 
@@ -36,6 +36,6 @@ export function chartCasesOf(root: string): [string, unknown][] {
 
 /** Renders today's chart with `values` over the release's defaults, as `helm upgrade --reuse-values` does. */
 export function render(root: string, values: unknown): ReturnType<typeof run> {
-  const args = ["template", "store", chartFolder, "-f", join(root, CHART, "values.yaml"), "-f", "-"];
+  const args = ["template", "store", chartDirectory, "-f", join(root, CHART, "values.yaml"), "-f", "-"];
   return run("helm", args, { input: JSON.stringify(values), timeoutMs: 30_000 });
 }

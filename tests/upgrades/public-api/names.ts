@@ -5,7 +5,7 @@ import { build, type OnResolveArgs, type OnResolveResult } from "esbuild";
 
 import { succeed } from "../../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../../harness/repository";
-import { temporaryFolder } from "../../harness/temporary-directory";
+import { temporaryDirectory } from "../../harness/temporary-directory";
 import { read } from "./release";
 
 const codeIn = (text = ""): string[] => [...text.matchAll(/`([^`]+)`/g)].map(([, code]) => code!);
@@ -50,9 +50,9 @@ require("./services/quorate/src/main.ts");`;
 
 /** The commands of `quorate` in a workspace, and the flags of each. No generated page has them. */
 export async function commandsOf(root: string): Promise<string[]> {
-  await using folder = await temporaryFolder("commands");
-  const outfile = join(folder.path, "commands.cjs");
-  await symlink(join(repositoryRoot, "node_modules"), join(folder.path, "node_modules"));
+  await using directory = await temporaryDirectory("commands");
+  const outfile = join(directory.path, "commands.cjs");
+  await symlink(join(repositoryRoot, "node_modules"), join(directory.path, "node_modules"));
   const sourceOf = (path: string) => {
     const [name, entry = "index"] = path.split("/");
     return globSync(join(root, "*", name!, `src/${entry}.ts`))[0];

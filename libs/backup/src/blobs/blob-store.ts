@@ -20,7 +20,7 @@ export interface ListHints {
   /** Only the blobs with later names are needed. */
   readonly startAfter?: string | undefined;
   /** If set, the store may call this for each directory right below the prefix, instead of listing the blobs in it. */
-  readonly foundFolder?: (folder: string) => void;
+  readonly onDirectory?: (directory: string) => void;
 }
 
 /**
@@ -64,7 +64,7 @@ export interface BlobStore extends AsyncDisposable {
    */
   list(
     prefix: string,
-    onSkipped?: (folder: BlobUnreadableError) => void,
+    onSkipped?: (directory: BlobUnreadableError) => void,
     hints?: ListHints,
   ): AsyncIterable<BlobInfo>;
 
@@ -74,11 +74,11 @@ export interface BlobStore extends AsyncDisposable {
   /**
    * Deletes the unfinished blobs of dead writers in a directory if they are older than `ageMs`.
    *
-   * @param folder The first segment of their names.
+   * @param directory The first segment of their names.
    * @param isOwn True if the caller makes a blob with this name, or with this name as its directory. Others are not touched.
    * @returns The number of deleted files.
    */
-  sweep(ageMs: number, folder: string, isOwn: (name: string) => boolean): Promise<number>;
+  sweep(ageMs: number, directory: string, isOwn: (name: string) => boolean): Promise<number>;
 }
 
 /** A store whose address has been parsed, but which isn't open yet. It may not exist, or be unreachable. */

@@ -48,8 +48,8 @@ export class DeferredBlobStore implements BlobStore {
     await (await this.open()).delete(name);
   }
 
-  async sweep(ageMs: number, folder: string, isOwn: (name: string) => boolean): Promise<number> {
-    return await (await this.open()).sweep(ageMs, folder, isOwn);
+  async sweep(ageMs: number, directory: string, isOwn: (name: string) => boolean): Promise<number> {
+    return await (await this.open()).sweep(ageMs, directory, isOwn);
   }
 
   /** Doesn't wait for an attempt to open the store, because that may hang. */

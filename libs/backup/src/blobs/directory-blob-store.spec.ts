@@ -18,8 +18,8 @@ import { BlobExistsError, BlobStoreError } from "./errors";
 import { openBlobStore } from "./open-blob-store";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-blobs-"));
-let folders = 0;
-const fresh = (): string => join(root, `${(folders += 1)}`);
+let directories = 0;
+const fresh = (): string => join(root, `${(directories += 1)}`);
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 /** What a share of SMB answers. */
@@ -124,9 +124,9 @@ describe("DirectoryBlobStore", () => {
   it("sweeps only old empty directories with names of its caller", async () => {
     const path = fresh();
     await using store = await DirectoryBlobStore.open(path);
-    for (const folder of ["a/own", "a/new", "a/other", "b/own"]) {
-      mkdirSync(join(path, folder), { recursive: true });
-      if (folder !== "a/new") utimesSync(join(path, folder), 0, 0);
+    for (const directory of ["a/own", "a/new", "a/other", "b/own"]) {
+      mkdirSync(join(path, directory), { recursive: true });
+      if (directory !== "a/new") utimesSync(join(path, directory), 0, 0);
     }
     expect(await store.sweep(60_000, "a", (name) => name !== "a/other")).toBe(1);
     expect(readdirSync(join(path, "a")).toSorted()).toEqual(["new", "other"]);

@@ -17,11 +17,11 @@ import {
 import { basename, dirname, join, resolve } from "node:path";
 import { isDiskFull, messageOf } from "@quorate/base";
 import { syncDirectoryAsync, syncRenamedFile } from "@quorate/files";
-import { isUnfinishedWithoutFolder } from "../migrations/unfinished-names";
+import { isUnfinishedWithoutDirectory } from "../migrations/unfinished-names";
 import { checkBlobName, checkBlobPrefix, type BlobInfo, type BlobStore } from "./blob-store";
 import { absent, codeOf, isFaultOfItem } from "./directory-faults";
 import { DirectoryListing } from "./directory-listing";
-import { giveTo, ownerFor, makeFolderFor, type Owner } from "./directory-owner";
+import { giveTo, ownerFor, makeOwnedDirectories, type Owner } from "./directory-owner";
 import { BlobExistsError, BlobMissingError, BlobStoreError, BlobUnreadableError } from "./errors";
 
 /** The directory of blobs that are being written. No blob name begins with a dot. */
@@ -125,7 +125,7 @@ export class DirectoryBlobStore implements BlobStore {
     }
   }
 
-  async *list(prefix: string, onSkipped?: (folder: BlobUnreadableError) => void): AsyncGenerator<BlobInfo> {
+  async *list(prefix: string, onSkipped?: (directory: BlobUnreadableError) => void): AsyncGenerator<BlobInfo> {
     checkBlobPrefix(prefix);
     yield* await new DirectoryListing(this.place, prefix, onSkipped).blobs();
   }
@@ -137,24 +137,24 @@ export class DirectoryBlobStore implements BlobStore {
       await unlink(path).catch(absent);
       await syncDirectories(dirname(path), dirname(path)).catch(ignoreDiskFull).catch(absent);
       // Above the blob's own directory, the top directory stays: new blobs get its owner.
-      let folder = dirname(name);
-      while ((await removeIfEmpty(this.place, join(this.place, folder))) && dirname(folder).includes("/"))
-        folder = dirname(folder);
+      let directory = dirname(name);
+      while ((await removeIfEmpty(this.place, join(this.place, directory))) && dirname(directory).includes("/"))
+        directory = dirname(directory);
     });
   }
 
-  async sweep(ageMs: number, folder: string, isOwn: (name: string) => boolean): Promise<number> {
+  async sweep(ageMs: number, directory: string, isOwn: (name: string) => boolean): Promise<number> {
     return await this.#withStoreError(async () => {
       let swept = 0;
       for (const path of await this.#olderThan(ageMs, UNFINISHED_DIRECTORY)) {
         const file = basename(path);
-        if (UNFINISHED_FILE.exec(file)?.groups!["folder"] !== folder && !isUnfinishedWithoutFolder(file))
+        if (UNFINISHED_FILE.exec(file)?.groups!["folder"] !== directory && !isUnfinishedWithoutDirectory(file))
           continue;
         if (await unlink(path).then(() => true, ignoreFileError)) swept += 1;
       }
       // A process that died may have left empty directories.
-      for (const path of await this.#olderThan(ageMs, folder))
-        if (isOwn(`${folder}/${basename(path)}`) && (await removeIfEmpty(this.place, path))) swept += 1;
+      for (const path of await this.#olderThan(ageMs, directory))
+        if (isOwn(`${directory}/${basename(path)}`) && (await removeIfEmpty(this.place, path))) swept += 1;
       return swept;
     });
   }
@@ -204,12 +204,12 @@ export class DirectoryBlobStore implements BlobStore {
   }
 
   /** Creates a file in a directory. Until then the directory may be empty, so a `delete` may remove it. Then it is created again. */
-  async #createInDirectory<T>(folder: string, owner: Owner | undefined, create: () => Promise<T>): Promise<T> {
+  async #createInDirectory<T>(directory: string, owner: Owner | undefined, create: () => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt += 1) {
       try {
         await (owner === undefined
-          ? makeFolder(join(this.place, folder))
-          : makeFolderFor(owner, this.place, folder));
+          ? makeDirectory(join(this.place, directory))
+          : makeOwnedDirectories(owner, this.place, directory));
         return await create();
       } catch (error) {
         if (codeOf(error) !== "ENOENT" || attempt === CREATE_ATTEMPTS) throw error;
@@ -218,10 +218,10 @@ export class DirectoryBlobStore implements BlobStore {
   }
 
   /** Paths in a directory that are older than `ageMs`, as far as they can be read. */
-  async #olderThan(ageMs: number, folder: string): Promise<string[]> {
+  async #olderThan(ageMs: number, directory: string): Promise<string[]> {
     const old: string[] = [];
-    for (const entry of (await readdir(join(this.place, folder)).catch(ignoreFileError)) ?? []) {
-      const path = join(this.place, folder, entry);
+    for (const entry of (await readdir(join(this.place, directory)).catch(ignoreFileError)) ?? []) {
+      const path = join(this.place, directory, entry);
       const info = await lstat(path).catch(ignoreFileError);
       if (info !== undefined && Date.now() - info.mtimeMs >= ageMs) old.push(path);
     }
@@ -269,17 +269,17 @@ function reservationFileName(name: string): string {
 }
 
 /** @returns True if it was an empty directory. An empty directory that stays does no harm. */
-async function removeIfEmpty(root: string, folder: string): Promise<boolean> {
-  if (folder === root) return false;
-  return await rmdir(folder).then(
+async function removeIfEmpty(root: string, directory: string): Promise<boolean> {
+  if (directory === root) return false;
+  return await rmdir(directory).then(
     () => true,
     () => false,
   );
 }
 
-/** Syncs `folder` and its parents up to `top`: a new file is safe only after all new names are. */
-async function syncDirectories(top: string, folder: string): Promise<void> {
-  for (let current = folder; ; current = dirname(current)) {
+/** Syncs `directory` and its parents up to `top`: a new file is safe only after all new names are. */
+async function syncDirectories(top: string, directory: string): Promise<void> {
+  for (let current = directory; ; current = dirname(current)) {
     await syncDirectoryAsync(current).catch((error: unknown) => {
       if (!NO_DIRECTORY_SYNC_CODES.includes(codeOf(error))) throw error;
     });
@@ -299,7 +299,7 @@ function ignoreDiskFull(error: unknown): void {
 }
 
 /** Creates a directory recursively. Node reports that as "no such file" if the disk is full or read-only. Creating only the missing directory then reveals the real error. */
-async function makeFolder(path: string): Promise<void> {
+async function makeDirectory(path: string): Promise<void> {
   try {
     await mkdir(path, { recursive: true, mode: 0o700 });
   } catch (error) {

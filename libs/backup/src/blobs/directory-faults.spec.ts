@@ -81,8 +81,8 @@ describe("the listing of a directory", () => {
     ["a", 0, "a/"],
     ["a", 0o400, "a/"],
     ["a", 0, "a/1/"],
-  ])("fails if the directory %j has the mode %d and the prefix is %j", async (folder, mode, prefix) => {
-    lock(folder, mode);
+  ])("fails if the directory %j has the mode %d and the prefix is %j", async (directory, mode, prefix) => {
+    lock(directory, mode);
     await expect(namesAndSkipped(prefix)).rejects.toMatchObject({ name: "BlobStoreError" });
   });
 

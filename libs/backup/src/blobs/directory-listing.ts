@@ -14,7 +14,7 @@ export class DirectoryListing {
   constructor(
     private readonly place: string,
     private readonly prefix: string,
-    private readonly skipped: ((folder: BlobUnreadableError) => void) | undefined,
+    private readonly skipped: ((directory: BlobUnreadableError) => void) | undefined,
   ) {}
 
   /** @throws {BlobStoreError} */
@@ -24,37 +24,37 @@ export class DirectoryListing {
     return blobs.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  async #walk(folder: string, blobs: BlobInfo[]): Promise<void> {
-    const content = await this.#readDirectory(folder).catch((error: unknown) => this.#skip(folder, error));
+  async #walk(directory: string, blobs: BlobInfo[]): Promise<void> {
+    const content = await this.#readDirectory(directory).catch((error: unknown) => this.#skip(directory, error));
     for (const blob of content?.blobs ?? []) blobs.push(blob);
-    for (const inner of content?.folders ?? []) await this.#walk(inner, blobs);
+    for (const inner of content?.directories ?? []) await this.#walk(inner, blobs);
   }
 
-  async #readDirectory(folder: string): Promise<{ blobs: BlobInfo[]; folders: string[] }> {
+  async #readDirectory(directory: string): Promise<{ blobs: BlobInfo[]; directories: string[] }> {
     const { place, prefix } = this;
     const blobs: BlobInfo[] = [];
-    const folders: string[] = [];
+    const directories: string[] = [];
     // With the trailing dot, a directory with read but no execute permission fails here. Otherwise the error would be blamed on each of its subdirectories.
-    const entries = await readdir(`${join(place, folder)}/.`, { withFileTypes: true }).catch(absent);
+    const entries = await readdir(`${join(place, directory)}/.`, { withFileTypes: true }).catch(absent);
     for (const entry of entries ?? []) {
-      const name = folder === "" ? entry.name : `${folder}/${entry.name}`;
+      const name = directory === "" ? entry.name : `${directory}/${entry.name}`;
       if (!isBlobName(name)) continue;
       if (entry.isDirectory() && (name.startsWith(prefix) || prefix.startsWith(`${name}/`)))
-        folders.push(name);
+        directories.push(name);
       if (!entry.isFile() || !name.startsWith(prefix)) continue;
       const stats = await lstat(join(place, name)).catch(absent);
       if (stats?.isFile() !== true) continue;
       const blob = { name, bytes: stats.size, modifiedAt: Math.floor(stats.mtimeMs) };
       blobs.push((await this.#mayBeUnreadable(name, stats)) ? { ...blob, mayBeUnreadable: true } : blob);
     }
-    return { blobs, folders };
+    return { blobs, directories };
   }
 
-  #skip(folder: string, error: unknown): undefined {
-    const containsPrefix = folder === "" || this.prefix.startsWith(`${folder}/`);
+  #skip(directory: string, error: unknown): undefined {
+    const containsPrefix = directory === "" || this.prefix.startsWith(`${directory}/`);
     if (containsPrefix || this.skipped === undefined || !isFaultOfItem(error))
       throw new BlobStoreError(this.place, messageOf(error), error);
-    this.skipped(new BlobUnreadableError(this.place, folder, messageOf(error), error));
+    this.skipped(new BlobUnreadableError(this.place, directory, messageOf(error), error));
     return undefined;
   }
 

@@ -22,9 +22,9 @@ function ownerOf(at: string): string {
   return `${uid}:${gid}`;
 }
 
-function ownersIn(folder: string): Record<string, string> {
-  const names = readdirSync(folder, { recursive: true, encoding: "utf8" });
-  return Object.fromEntries(names.map((name) => [name, ownerOf(join(folder, name))]));
+function ownersIn(directory: string): Record<string, string> {
+  const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
+  return Object.fromEntries(names.map((name) => [name, ownerOf(join(directory, name))]));
 }
 
 function allOf(owner: string): Record<string, string> {
@@ -112,7 +112,7 @@ const refusal = (): Promise<never> => Promise.reject(Object.assign(new Error("EP
 
   it("is readable for root and its owner, and marked for other users", async () => {
     await writeBlob();
-    for (const folder of ["", "a", "a/1"]) await files.chmod(join(path, folder), 0o755);
+    for (const directory of ["", "a", "a/1"]) await files.chmod(join(path, directory), 0o755);
     await using store = await DirectoryBlobStore.open(path);
     const marks: unknown[] = [];
     for (const user of [0, 61_001, 61_003]) {

@@ -22,12 +22,12 @@ function isRoot(): boolean {
 export async function ownerFor(root: string, name: string, unfinished: string): Promise<Owner | undefined> {
   if (!isRoot()) return undefined;
   let owner = await stat(root).catch(absent);
-  const folders = pathPrefixes(dirname(name));
-  for (const folder of [unfinished, ...folders]) {
-    const stats = await lstat(join(root, folder)).catch(absent);
+  const directories = pathPrefixes(dirname(name));
+  for (const directory of [unfinished, ...directories]) {
+    const stats = await lstat(join(root, directory)).catch(absent);
     // Otherwise a user could make root give away files outside the target.
     if (stats?.isSymbolicLink() === true) return undefined;
-    if (folder === folders[0]) owner = stats ?? owner;
+    if (directory === directories[0]) owner = stats ?? owner;
   }
   return owner?.uid === 0 && owner.gid === process.getegid?.() ? undefined : owner;
 }
@@ -38,33 +38,33 @@ export async function giveTo(owner: Owner | undefined, file: FileHandle): Promis
 }
 
 /** Creates a directory below `root`, and its missing parents, owned by `owner`. */
-export async function makeFolderFor(owner: Owner, root: string, relativePath: string): Promise<void> {
+export async function makeOwnedDirectories(owner: Owner, root: string, relativePath: string): Promise<void> {
   for (const directory of pathPrefixes(relativePath)) {
     const path = join(root, directory);
     if ((await lstat(path).catch(absent)) !== undefined) continue;
     // No listing shows this name, so one that a crash leaves does no harm.
     const temporaryPath = join(dirname(path), `.new-${randomUUID()}`);
-    await makeOwnedFolder(owner, temporaryPath);
+    await makeOwnedDirectory(owner, temporaryPath);
     try {
       await rename(temporaryPath, path);
     } catch {
       // Another writer was faster, or the share can't rename directories.
       await rmdir(temporaryPath).catch(() => undefined);
-      await makeOwnedFolder(owner, path).catch((error: unknown) => {
+      await makeOwnedDirectory(owner, path).catch((error: unknown) => {
         if (codeOf(error) !== "EEXIST") throw error;
       });
     }
   }
 }
 
-async function makeOwnedFolder(owner: Owner, path: string): Promise<void> {
+async function makeOwnedDirectory(owner: Owner, path: string): Promise<void> {
   await mkdir(path, { mode: 0o700 });
   // Changes the owner through a handle, because the owner of the target could swap the directory for a symbolic link.
-  await using folder = await open(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW);
-  await giveTo(owner, folder);
+  await using directory = await open(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW);
+  await giveTo(owner, directory);
 }
 
 /** Returns `a` and `a/b` for `a/b`. */
-function pathPrefixes(folder: string): string[] {
-  return folder === "." ? [] : [...pathPrefixes(dirname(folder)), folder];
+function pathPrefixes(directory: string): string[] {
+  return directory === "." ? [] : [...pathPrefixes(dirname(directory)), directory];
 }

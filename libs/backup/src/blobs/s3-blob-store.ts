@@ -137,22 +137,22 @@ export class S3BlobStore implements BlobStore {
   async *list(
     prefix: string,
     _skipped?: unknown,
-    { startAfter, foundFolder }: ListHints = {},
+    { startAfter, onDirectory: foundDirectory }: ListHints = {},
   ): AsyncGenerator<BlobInfo> {
     checkBlobPrefix(prefix);
     const { Bucket, Key: Prefix } = this.bucket.object(prefix);
     const range = {
       ...(startAfter !== undefined && { StartAfter: this.bucket.object(startAfter).Key }),
-      ...(foundFolder && { Delimiter: "/" }),
+      ...(foundDirectory && { Delimiter: "/" }),
     };
     const usedTokens = new Set<string>();
     for (let token: string | undefined; ;) {
       const page = await this.bucket.send(
         new ListObjectsV2Command({ Bucket, Prefix, ...range, ContinuationToken: token }),
       );
-      for (const folder of page.CommonPrefixes ?? [])
-        if (folder.Prefix?.startsWith(Prefix) === true)
-          foundFolder?.(this.#nameOf(folder.Prefix).slice(0, -1));
+      for (const directory of page.CommonPrefixes ?? [])
+        if (directory.Prefix?.startsWith(Prefix) === true)
+          foundDirectory?.(this.#nameOf(directory.Prefix).slice(0, -1));
       for (const { Key, Size = 0, LastModified, StorageClass } of page.Contents ?? []) {
         if (Key?.startsWith(Prefix) !== true || LastModified === undefined) continue;
         const blob = { name: this.#nameOf(Key), bytes: Size, modifiedAt: LastModified.getTime() };
@@ -178,8 +178,8 @@ export class S3BlobStore implements BlobStore {
     });
   }
 
-  async sweep(ageMs: number, folder: string, isOwn: (name: string) => boolean): Promise<number> {
-    const { Bucket, Key: Prefix } = this.bucket.object(`${folder}/`);
+  async sweep(ageMs: number, directory: string, isOwn: (name: string) => boolean): Promise<number> {
+    const { Bucket, Key: Prefix } = this.bucket.object(`${directory}/`);
     let swept = 0;
     let KeyMarker: string | undefined, UploadIdMarker: string | undefined;
     try {

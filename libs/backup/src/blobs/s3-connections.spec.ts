@@ -14,7 +14,7 @@ type Environment = Readonly<Record<string, string>>;
 const KEYS = { AWS_ACCESS_KEY_ID: "k", AWS_SECRET_ACCESS_KEY: "ks" };
 /** A loopback address that is not exempt from the proxy. */
 const OTHER_HOST = "127.0.0.2";
-const folder = mkdtempSync(join(tmpdir(), "quorate-aws-"));
+const directory = mkdtempSync(join(tmpdir(), "quorate-aws-"));
 const requests: string[] = [];
 const warnings: string[] = [];
 
@@ -46,7 +46,7 @@ beforeAll(() =>
 beforeEach(() => (requests.length = warnings.length = 0));
 afterAll(() => {
   for (const server of servers) server.close().closeAllConnections();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 function hostOf(server: Server): string {
@@ -55,8 +55,8 @@ function hostOf(server: Server): string {
 }
 
 function fileWith(name: string, content: string): string {
-  writeFileSync(join(folder, name), content);
-  return join(folder, name);
+  writeFileSync(join(directory, name), content);
+  return join(directory, name);
 }
 
 async function open(endpoint: string, environment: Environment, bucket = "b"): Promise<void> {
@@ -85,7 +85,7 @@ describe("a CA bundle", () => {
   });
 
   it("is ignored with a warning if it can't be read", async () => {
-    await open(`http://${hostOf(plain)}`, { ...KEYS, AWS_CA_BUNDLE: join(folder, "none") });
+    await open(`http://${hostOf(plain)}`, { ...KEYS, AWS_CA_BUNDLE: join(directory, "none") });
     expect(warnings).toEqual([expect.stringMatching(/CA bundle .* ENOENT/)]);
   });
 });

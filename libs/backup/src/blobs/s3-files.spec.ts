@@ -4,23 +4,23 @@ import { join } from "node:path";
 import { s3FilesIn, useS3Files } from "./s3-files";
 
 describe("a service's files for S3", () => {
-  let folder: string;
+  let directory: string;
   let credentialsFile: string;
   beforeAll(() => {
-    folder = mkdtempSync(join(tmpdir(), "s3-files-"));
-    credentialsFile = join(folder, "credentials");
+    directory = mkdtempSync(join(tmpdir(), "s3-files-"));
+    credentialsFile = join(directory, "credentials");
     writeFileSync(
       credentialsFile,
       "[default]\ncredential_process = false\n[agent]\naws_access_key_id = id\naws_secret_access_key = secret\n",
     );
   });
-  afterAll(() => rmSync(folder, { recursive: true }));
+  afterAll(() => rmSync(directory, { recursive: true }));
 
   it("lend their keys for a while", async () => {
     const env = {};
     {
       using _files = await useS3Files(
-        { credentialsFile, profile: "agent", caBundle: join(folder, "gone") },
+        { credentialsFile, profile: "agent", caBundle: join(directory, "gone") },
         env,
       );
       expect(env).toEqual({ AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" });
@@ -29,7 +29,7 @@ describe("a service's files for S3", () => {
   });
 
   it("lend the endpoint, the region and the CA of their profile, also to an operator with other settings", async () => {
-    const configFile = join(folder, "config");
+    const configFile = join(directory, "config");
     writeFileSync(
       configFile,
       `\ufeff[profile agent] # backups\r\nregion=north\r\nca_bundle = ${configFile}\r\nservices = own\r\n[services own]\r\ns3 =\r\n  endpoint_url = https://s3.test\r\n`,

@@ -13,8 +13,8 @@ import { s3Expiries } from "./s3-expiries";
 import { S3Keys } from "./s3-keys";
 
 describe("the keys of a bucket", () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-keys-"));
-  const file = join(folder, "credentials");
+  const directory = mkdtempSync(join(tmpdir(), "quorate-keys-"));
+  const file = join(directory, "credentials");
   const write = (id: string): void =>
     writeFileSync(file, `[default]\naws_access_key_id=${id}\naws_secret_access_key=s\n`);
   let [valid, status] = ["", 403];
@@ -39,7 +39,7 @@ describe("the keys of a bucket", () => {
   });
   afterAll(() => {
     server.close();
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
 
   it.each([400, 403])("are read again when the server answers %d", async (refusal) => {

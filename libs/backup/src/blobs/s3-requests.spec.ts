@@ -303,15 +303,15 @@ describe("a listing", () => {
   });
 
   it("lets the server skip names and directories", async () => {
-    const [asked, folders] = [held(), new Array<string>()];
+    const [asked, directories] = [held(), new Array<string>()];
     const store = await open([asked.handler]);
     const blobs = listed(store, "", undefined, {
       startAfter: "a/1",
-      foundFolder: (one) => folders.push(one),
+      onDirectory: (one) => directories.push(one),
     });
     const response = await asked.arrived;
     page(["b"], "<CommonPrefixes><Prefix>c/</Prefix></CommonPrefixes>")(response, response.req);
-    expect([await blobs, folders]).toMatchObject([[{ name: "b" }], ["c"]]);
+    expect([await blobs, directories]).toMatchObject([[{ name: "b" }], ["c"]]);
     const query = Object.fromEntries(new URL(response.req.url!, "http://s3").searchParams);
     expect(query).toMatchObject({ "start-after": "a/1", delimiter: "/" });
   });

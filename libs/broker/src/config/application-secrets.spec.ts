@@ -5,16 +5,16 @@ import { applicationLogins, listApplications } from "./application-secrets";
 import { writeNewCredentials } from "./credential-files";
 
 describe("applicationLogins", () => {
-  let folder: string;
-  beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "clients-"))));
-  afterEach(() => rmSync(folder, { recursive: true }));
+  let directory: string;
+  beforeEach(() => (directory = mkdtempSync(join(tmpdir(), "clients-"))));
+  afterEach(() => rmSync(directory, { recursive: true }));
 
   it("finds the secrets of applications, and no others", () => {
-    const keys = ["client-b", "client-a"].map((name) => writeNewCredentials(join(folder, `${name}.nkey`)));
-    writeNewCredentials(join(folder, "admin-ops.nkey"));
-    writeFileSync(join(folder, "notes"), "");
-    listApplications(folder, ["client-a", "client-b", "admin-ops"], []);
-    expect(applicationLogins(folder)).toEqual([
+    const keys = ["client-b", "client-a"].map((name) => writeNewCredentials(join(directory, `${name}.nkey`)));
+    writeNewCredentials(join(directory, "admin-ops.nkey"));
+    writeFileSync(join(directory, "notes"), "");
+    listApplications(directory, ["client-a", "client-b", "admin-ops"], []);
+    expect(applicationLogins(directory)).toEqual([
       { name: "client-a", roles: ["client"], publicKey: keys[1] },
       { name: "client-b", roles: ["client"], publicKey: keys[0] },
     ]);
@@ -24,9 +24,9 @@ describe("applicationLogins", () => {
     const END = "# Written by `quorate broker-config` for members with --nats-clients.";
     const LIST = `removed client-a.nkey\nadmitted client-b.nkey\n${END}\n`;
     const admitted = (list: string | Buffer) => {
-      for (const name of ["client-a", "client-b"]) writeNewCredentials(join(folder, `${name}.nkey`));
-      writeFileSync(join(folder, "applications.txt"), list);
-      return applicationLogins(folder).map(({ name }) => name);
+      for (const name of ["client-a", "client-b"]) writeNewCredentials(join(directory, `${name}.nkey`));
+      writeFileSync(join(directory, "applications.txt"), list);
+      return applicationLogins(directory).map(({ name }) => name);
     };
 
     it.each([
@@ -52,17 +52,17 @@ describe("applicationLogins", () => {
   });
 
   it("doesn't lift a restriction whose file can't be read", () => {
-    writeNewCredentials(join(folder, "client-a.nkey"));
-    symlinkSync("client-a.events", join(folder, "client-a.events"));
-    listApplications(folder, ["client-a"], []);
-    expect(() => applicationLogins(folder)).toThrow("ELOOP");
+    writeNewCredentials(join(directory, "client-a.nkey"));
+    symlinkSync("client-a.events", join(directory, "client-a.events"));
+    listApplications(directory, ["client-a"], []);
+    expect(() => applicationLogins(directory)).toThrow("ELOOP");
   });
 
   it("refuses a directory without secrets, which would lock out all applications", () => {
-    expect(() => applicationLogins(folder)).toThrow("has no secret of an application");
-    expect(() => applicationLogins(join(folder, "none"))).toThrow("cannot read the directory");
-    writeFileSync(join(folder, "client-a.nkey"), "nonsense", { mode: 0o600 });
-    listApplications(folder, ["client-a"], []);
-    expect(() => applicationLogins(folder)).toThrow("client-a.nkey");
+    expect(() => applicationLogins(directory)).toThrow("has no secret of an application");
+    expect(() => applicationLogins(join(directory, "none"))).toThrow("cannot read the directory");
+    writeFileSync(join(directory, "client-a.nkey"), "nonsense", { mode: 0o600 });
+    listApplications(directory, ["client-a"], []);
+    expect(() => applicationLogins(directory)).toThrow("client-a.nkey");
   });
 });

@@ -37,63 +37,63 @@ const LIST_END = "# Written by `quorate broker-config` for members with --nats-c
  * @returns The paths of the secrets that are newly removed, and still in the directory.
  */
 export function listApplications(
-  folder: string,
+  directory: string,
   users: readonly string[],
   earlierUsers: readonly string[],
   admitsAdmins = false,
 ): string[] {
-  const previousList = parseSecretList(readListText(folder) ?? "");
-  const existingFiles = listFiles(folder);
-  const admitted = users.map((name) => basename(secretPathOf(folder, name)));
+  const previousList = parseSecretList(readListText(directory) ?? "");
+  const existingFiles = listFiles(directory);
+  const admitted = users.map((name) => basename(secretPathOf(directory, name)));
   const removedFiles = earlierUsers.filter((name) => !users.includes(name)).flatMap(secretFilesOf);
   const files = [...new Set([...previousList.keys(), ...existingFiles, ...removedFiles])].filter(
     (file) => CLIENT_SECRET_FILE.test(file) || (admitsAdmins && ADMIN_SECRET_FILE.test(file)),
   );
   if (files.length === 0) return [];
   const lines = files.map((file) => `${admitted.includes(file) ? "admitted" : "removed"} ${file}`);
-  writeFileSync(join(folder, LIST_FILE), [...lines.sort(), LIST_END, ""].join("\n"));
+  writeFileSync(join(directory, LIST_FILE), [...lines.sort(), LIST_END, ""].join("\n"));
   return files
     .filter((file) => existingFiles.includes(file) && !admitted.includes(file) && previousList.get(file) !== "removed")
-    .map((file) => join(folder, file));
+    .map((file) => join(directory, file));
 }
 
 /**
- * Returns the broker's users for the applications whose secrets are in `folder`. There are none if all were removed.
+ * Returns the broker's users for the applications whose secrets are in `directory`. There are none if all were removed.
  *
  * @param onUnlisted Gets each secret of an application that the list doesn't name.
  * @param options `mayBeEmpty`: missing secrets are no error. `list`: used in place of the directory's list.
  * @throws {BrokerAccessError} The directory, the list or a secret can't be read, or the list or the secrets are missing.
  */
 export function applicationLogins(
-  folder: string,
+  directory: string,
   onUnlisted?: (path: string) => void,
   options: { readonly mayBeEmpty?: boolean; readonly list?: SecretList | undefined } = {},
 ): readonly BrokerLogin[] {
-  const existingFiles = listFiles(folder);
-  const list = options.list ?? readSecretList(folder);
+  const existingFiles = listFiles(directory);
+  const list = options.list ?? readSecretList(directory);
   if (list === undefined && existingFiles.some((file) => CLIENT_SECRET_FILE.test(file)))
     throw new BrokerAccessError(
-      `--nats-clients: ${folder} has no ${LIST_FILE}, which says who is admitted and who is removed. Run quorate broker-config --clients, and copy all of credentials/`,
+      `--nats-clients: ${directory} has no ${LIST_FILE}, which says who is admitted and who is removed. Run quorate broker-config --clients, and copy all of credentials/`,
     );
-  for (const file of existingFiles) if (CLIENT_SECRET_FILE.test(file) && !list?.has(file)) onUnlisted?.(join(folder, file));
+  for (const file of existingFiles) if (CLIENT_SECRET_FILE.test(file) && !list?.has(file)) onUnlisted?.(join(directory, file));
   const files = existingFiles.filter((file) => list?.get(file) === "admitted");
   const names = new Set(files.flatMap((file) => CLIENT_SECRET_FILE.exec(file)?.[1] ?? []));
   const areAllRemoved = list !== undefined && list.size > 0 && ![...list.values()].includes("admitted");
   if (names.size === 0 && !areAllRemoved && options.mayBeEmpty !== true)
     throw new BrokerAccessError(
-      `--nats-clients: ${folder} has no secret of an application. Write them with quorate broker-config --clients`,
+      `--nats-clients: ${directory} has no secret of an application. Write them with quorate broker-config --clients`,
     );
   const admins = files.flatMap((file): BrokerLogin[] => {
     const name = ADMIN_SECRET_FILE.exec(file)?.[1];
-    return name === undefined ? [] : [{ name, roles: ["admin"], ...identityIn(join(folder, file)) }];
+    return name === undefined ? [] : [{ name, roles: ["admin"], ...identityIn(join(directory, file)) }];
   });
   const applications = [...names].map((name): BrokerLogin => ({
     name,
     roles: ["client"],
-    hears: notedPrefixes(folder, name)?.map(eventPrefixBytes),
+    hears: notedPrefixes(directory, name)?.map(eventPrefixBytes),
     ...identityIn(
       join(
-        folder,
+        directory,
         secretFilesOf(name).find((file) => files.includes(file))!,
       ),
     ),
@@ -101,19 +101,19 @@ export function applicationLogins(
   return [...applications, ...admins];
 }
 
-/** Returns the list in `folder`, if there is one. @throws {BrokerAccessError} It is incomplete or unreadable. */
-export function readSecretList(folder: string): SecretList | undefined {
-  const text = readListText(folder);
+/** Returns the list in `directory`, if there is one. @throws {BrokerAccessError} It is incomplete or unreadable. */
+export function readSecretList(directory: string): SecretList | undefined {
+  const text = readListText(directory);
   if (text?.includes(LIST_END) === false)
     throw new BrokerAccessError(
-      `--nats-clients: ${join(folder, LIST_FILE)} is incomplete. Copy it again, or run quorate broker-config again`,
+      `--nats-clients: ${join(directory, LIST_FILE)} is incomplete. Copy it again, or run quorate broker-config again`,
     );
   if (text === undefined) return undefined;
   // Another line may admit the application that this one removes.
   const malformedLine = linesWithoutComments(text).find((line) => /removed/i.test(line) && !LIST_LINE.test(line));
   if (malformedLine !== undefined)
     throw new BrokerAccessError(
-      `--nats-clients: ${join(folder, LIST_FILE)} has the line "${printable(malformedLine)}", which is not like "removed client-NAME.nkey". Correct it, or run quorate broker-config again`,
+      `--nats-clients: ${join(directory, LIST_FILE)} has the line "${printable(malformedLine)}", which is not like "removed client-NAME.nkey". Correct it, or run quorate broker-config again`,
     );
   return parseSecretList(text);
 }
@@ -134,8 +134,8 @@ function linesWithoutComments(text: string): string[] {
   return text.split("\n").map((line) => line.replace(/(?:^|\s)#.*/s, "").trim());
 }
 
-function readListText(folder: string): string | undefined {
-  const path = join(folder, LIST_FILE);
+function readListText(directory: string): string | undefined {
+  const path = join(directory, LIST_FILE);
   try {
     return editedText(readSmallFile(path));
   } catch (cause) {
@@ -144,9 +144,9 @@ function readListText(folder: string): string | undefined {
   }
 }
 
-function listFiles(folder: string): readonly string[] {
+function listFiles(directory: string): readonly string[] {
   try {
-    return readdirSync(folder).sort();
+    return readdirSync(directory).sort();
   } catch (cause) {
     throw new BrokerAccessError(`--nats-clients: cannot read the directory: ${messageOf(cause)}`, { cause });
   }

@@ -34,8 +34,8 @@ export function secretFilesOf(name: string): string[] {
 }
 
 /** Returns the path of a user's secret: an existing file in the directory, or else the path for a new nkey. */
-export function secretPathOf(folder: string, name: string): string {
-  const paths = secretFilesOf(name).map((file) => join(folder, file));
+export function secretPathOf(directory: string, name: string): string {
+  const paths = secretFilesOf(name).map((file) => join(directory, file));
   return paths.find((path) => existsSync(path)) ?? paths.at(-1)!;
 }
 
@@ -45,11 +45,11 @@ export function secretPathOf(folder: string, name: string): string {
  * @param prefixes `undefined` allows all events that are published.
  */
 export function noteHeardPrefixes(
-  folder: string,
+  directory: string,
   name: string,
   prefixes: readonly string[] | undefined,
 ): void {
-  const path = join(folder, `${name}.events`);
+  const path = join(directory, `${name}.events`);
   if (prefixes === undefined) rmSync(path, { force: true });
   else writeFileSync(path, `${prefixes.join()}\n`);
 }
@@ -59,8 +59,8 @@ export function noteHeardPrefixes(
  *
  * @throws {BrokerAccessError} The file is invalid or unreadable.
  */
-export function notedPrefixes(folder: string, name: string): string[] | undefined {
-  const path = join(folder, `${name}.events`);
+export function notedPrefixes(directory: string, name: string): string[] | undefined {
+  const path = join(directory, `${name}.events`);
   let text: string;
   try {
     text = editedText(readSmallFile(path));

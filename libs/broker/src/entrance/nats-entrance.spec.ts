@@ -24,7 +24,7 @@ const tls = {
 } as const;
 
 describe("NatsEntrance", () => {
-  let folder: string;
+  let directory: string;
   let broker: NatsServer;
   let entrance: NatsEntrance;
   let url: string;
@@ -32,16 +32,16 @@ describe("NatsEntrance", () => {
   let gatewayCredentials: string;
 
   beforeAll(async () => {
-    folder = mkdtempSync(join(tmpdir(), "quorate-entrance-"));
-    brokerCredentials = join(folder, "admin.nkey");
+    directory = mkdtempSync(join(tmpdir(), "quorate-entrance-"));
+    brokerCredentials = join(directory, "admin.nkey");
     const publicKey = writeNewCredentials(brokerCredentials);
     url = `tls://127.0.0.1:${await freePort("127.0.0.1", 0)}`;
     const port = await freePort("127.0.0.1", 0);
-    gatewayCredentials = join(folder, "gateway.nkey");
+    gatewayCredentials = join(directory, "gateway.nkey");
     const logins = [
       { name: "admin", roles: ["admin"], publicKey },
       { name: "gateway", roles: ["gateway"], publicKey: writeNewCredentials(gatewayCredentials) },
-      { name: "shop", roles: ["client"], publicKey: writeNewCredentials(join(folder, "shop.nkey")) },
+      { name: "shop", roles: ["client"], publicKey: writeNewCredentials(join(directory, "shop.nkey")) },
       { name: "till", roles: ["client"], user: "till", password: "right" },
     ] as const;
     const inboxes = new ApplicationInboxes(cluster, logins);
@@ -57,7 +57,7 @@ describe("NatsEntrance", () => {
   afterAll(async () => {
     entrance.close();
     await broker.stop();
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
 
   /** Connects, and speaks with the broker. */
@@ -131,7 +131,7 @@ describe("NatsEntrance", () => {
 
     it("gives it the requests of applications, and leaves those of operators to the broker", async () => {
       for (const secret of [
-        { brokerCredentials: join(folder, "shop.nkey") },
+        { brokerCredentials: join(directory, "shop.nkey") },
         { natsUrl: [url.replace("//", "//till:right@")] },
       ])
         expect(await answerers(await open({ ...settings(), ...secret }), "quorate.c.kv.put")).toEqual([
@@ -244,14 +244,14 @@ describe("NatsEntrance", () => {
   });
 
   it("tells clients why the broker refuses them", async () => {
-    const wrong = join(folder, "wrong.nkey");
+    const wrong = join(directory, "wrong.nkey");
     writeNewCredentials(wrong);
     const settings = { natsUrl: [url], brokerTrustedCaFile: testCertificate("authority") };
     await expect(talk({ ...settings, brokerCredentials: wrong })).rejects.toThrow(/Authorization Violation/i);
   });
 
   it("ignores the login of an application at a development broker, and keeps it from the services' inbox", async () => {
-    const file = join(folder, "services.nkey");
+    const file = join(directory, "services.nkey");
     const onlyKey = writeNewCredentials(file);
     const port = await freePort("127.0.0.1", 0);
     const address = `127.0.0.1:${await freePort("127.0.0.1", 0)}`;

@@ -20,9 +20,9 @@ describe("a broker behind an entrance", () => {
   let brokerPort: number;
 
   beforeAll(async () => {
-    const folder = await mkdtemp(join(tmpdir(), "quorate-reload-"));
-    cleanUp.defer(() => rm(folder, { recursive: true }));
-    const file = join(folder, "nats.conf");
+    const directory = await mkdtemp(join(tmpdir(), "quorate-reload-"));
+    cleanUp.defer(() => rm(directory, { recursive: true }));
+    const file = join(directory, "nats.conf");
     [port, brokerPort] = [await freePort("127.0.0.1", 0), await freePort("127.0.0.1", 0)];
     const brokerUrl = `nats://127.0.0.1:${brokerPort}`;
     const routes = { cluster: "c", peerUrl: `http://127.0.0.1:${await freePort("127.0.0.1", 0)}`, peers: [] };

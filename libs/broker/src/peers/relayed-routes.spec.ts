@@ -27,21 +27,21 @@ function identity(name: "server" | "replacement" | "revoked"): Partial<PeerOptio
 // Two members, whose brokers are played by the test: A's connects to B's through both members.
 describe("relayedRoutes", () => {
   const closing: { close(): void }[] = [];
-  const folders: string[] = [];
+  const directories: string[] = [];
 
   afterEach(() => closing.splice(0).forEach((each) => each.close()));
-  afterAll(() => folders.forEach((folder) => rmSync(folder, { recursive: true })));
+  afterAll(() => directories.forEach((directory) => rmSync(directory, { recursive: true })));
 
   async function member(
     options: Partial<PeerOptions>,
     url: string,
     others: readonly string[],
   ): Promise<BrokerRoutes> {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-peers-"));
-    folders.push(folder);
+    const directory = mkdtempSync(join(tmpdir(), "quorate-peers-"));
+    directories.push(directory);
     const routes = await relayedRoutes(
       { listenPeerUrls: [url], ...options },
-      { advertised: [url], others, folder },
+      { advertised: [url], others, directory },
       { logger: SILENT_LOGGER },
     );
     closing.push(routes);
@@ -98,12 +98,12 @@ describe("relayedRoutes", () => {
   it.each(["https", "http"])(
     "refuses a certificate for another address at an %s URL, unless told not to",
     async (scheme) => {
-      const folder = mkdtempSync(join(tmpdir(), "quorate-peers-"));
-      folders.push(folder);
+      const directory = mkdtempSync(join(tmpdir(), "quorate-peers-"));
+      directories.push(directory);
       const validity = { validFrom: 0, validUntil: Date.UTC(9999, 0) };
       const { cert, key } = issueCertificate({ hosts: ["192.0.2.1"], uses: "both", ...validity });
       const [peerClientCertFile, peerClientKeyFile, ca] = ["cert", "key", "ca"].map((name) =>
-        join(folder, name),
+        join(directory, name),
       );
       writeFileSync(peerClientCertFile!, cert);
       writeFileSync(peerClientKeyFile!, key);

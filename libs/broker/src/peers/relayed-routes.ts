@@ -17,12 +17,12 @@ const PEERS_MAX = 100;
 /**
  * Creates routes through a relay in this process, for options that nats-server doesn't support. The relay listens at the peer URLs and connects to the other members. The broker speaks only with the relay, over the loopback address in both directions.
  *
- * @param folder Directory for the broker's files.
+ * @param directory Directory for the broker's files.
  * @throws {Error} An address is taken, or a certificate can't be used.
  */
 export async function relayedRoutes(
   options: PeerOptions,
-  { advertised, others, later: laterPeerUrls = [], folder }: RoutesOptions & { readonly folder: string },
+  { advertised, others, later: laterPeerUrls = [], directory }: RoutesOptions & { readonly directory: string },
   { logger, revoked }: RoutesDependencies,
 ): Promise<BrokerRoutes> {
   const loopback = new LoopbackTls();
@@ -54,8 +54,8 @@ export async function relayedRoutes(
   const dialer = isEncrypted ? peerDialerOf(options, { logger, revoked }) : undefined;
   for (const url of options.listenPeerUrls) await relay.accept(toEffectiveUrl(url), brokerPort, tls);
   for (const url of others) routes.add(url, await openTunnel(url));
-  const cert = join(folder, "loopback.pem");
-  const key = join(folder, "loopback.key");
+  const cert = join(directory, "loopback.pem");
+  const key = join(directory, "loopback.key");
   await writeFile(cert, loopback.cert, { mode: 0o600 });
   await writeFile(key, loopback.key, { mode: 0o600 });
   return {

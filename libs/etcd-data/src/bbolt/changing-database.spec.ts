@@ -37,9 +37,9 @@ describe("a bucket", () => {
 });
 
 describe("a database that changes while it is read", () => {
-  const folder = mkdtempSync(join(tmpdir(), "changing-database-"));
-  const path = join(folder, "db");
-  afterAll(() => rmSync(folder, { recursive: true }));
+  const directory = mkdtempSync(join(tmpdir(), "changing-database-"));
+  const path = join(directory, "db");
+  afterAll(() => rmSync(directory, { recursive: true }));
 
   /** Returns the values that each attempt has seen. */
   function attemptsWith(change: () => void): string[] {

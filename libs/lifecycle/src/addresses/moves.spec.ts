@@ -57,8 +57,8 @@ describe("a member with data at a new address", () => {
   });
 
   it("forgets all vacated addresses when it returns to one", () => {
-    const folder = withVacated([...vacated, { memberId: 2n, url: "http://m2" }]);
-    expect(next({ peerUrls: ["http://old"] }, folder)).toEqual({ kind: "write", ...withVacated(undefined) });
+    const directory = withVacated([...vacated, { memberId: 2n, url: "http://m2" }]);
+    expect(next({ peerUrls: ["http://old"] }, directory)).toEqual({ kind: "write", ...withVacated(undefined) });
   });
 });
 

@@ -23,7 +23,7 @@ const VACATED_MAX = 8;
 
 /** Returns the record with the vacated addresses brought up to date, if the member has moved since its last start. A starting member must write it before it connects to any peer. */
 export function noteMove(input: Facts, identity: Identity): MemberRecord | undefined {
-  const { record } = input.folder;
+  const { record } = input.directory;
   const { vacated = [] } = record.addresses;
   const knownVacated = vacatedUrls(record.addresses);
   // The member has moved back to a vacated address. If all members did that and kept these addresses, they would take each other for their originals.

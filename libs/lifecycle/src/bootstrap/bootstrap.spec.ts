@@ -69,9 +69,9 @@ describe("an empty initial member", () => {
   });
 
   it("begins with the initial backup, or not at all", () => {
-    const folder = emptyWith({ agreement: { ...AGREEMENT, hasInitialBackup: true } });
-    expect(next({ hasInitialBackup: true }, folder)).toEqual({ kind: "finish", work: "initial-backup" });
-    expect(advised({}, folder)).toMatchObject({
+    const directory = emptyWith({ agreement: { ...AGREEMENT, hasInitialBackup: true } });
+    expect(next({ hasInitialBackup: true }, directory)).toEqual({ kind: "finish", work: "initial-backup" });
+    expect(advised({}, directory)).toMatchObject({
       reason: { kind: "needs-initial-backup" },
       ...says(/same --initial-backup/),
     });

@@ -9,8 +9,8 @@ import { checkTarget } from "./backup-target";
 
 /** Decides for an initial member with an empty directory. It begins a cluster only if every initial member is empty, and there is no sign of an earlier one. */
 export function bootstrap(input: Facts): Step {
-  const { flags, folder, heard: responses, drawn: randomIds } = input;
-  const { record } = folder;
+  const { flags, directory, heard: responses, drawn: randomIds } = input;
+  const { record } = directory;
   const { directoryId, agreement } = record;
   const self = flags.givenIds?.memberId ?? flags.founders.find(({ name }) => name === flags.name)!.id;
   if (directoryId === undefined) return write({ ...record, directoryId: randomIds.directoryId });
@@ -77,7 +77,7 @@ function findEarlierRun(
   return { hasLostData: runsElsewhere, copies: membersWithData.map((name) => ({ name, copy: undefined })) };
 }
 
-function storeAgreement({ flags, folder: { record } }: Facts, agreement: Agreement): Step {
+function storeAgreement({ flags, directory: { record } }: Facts, agreement: Agreement): Step {
   // A cluster id that is derived from the random directory ids is unique already, so its lineage needs no random mark.
   const mark = flags.givenIds && lineageMarkOf(agreement.directories);
   return write({ ...record, agreement, lineage: { clusterId: agreement.clusterId, mark, ancestors: [] } });

@@ -18,9 +18,9 @@ describe("a member with data at a new address", () => {
 
   it("connects anew if a peer answers while it waits for a healing", () => {
     const network = { cluster: "c", brokerCluster: "c", ancestors: [], peers: [], avoided: ["http://m2"] };
-    const folder = { record: moved, corruption: CORRUPTION };
-    expect(next({ autoHeal: true }, folder, {}, { network }).kind).toBe("wait");
-    expect(next({ autoHeal: true }, folder, { greetings: [at("http://m2")] }, { network }).kind).toBe(
+    const directory = { record: moved, corruption: CORRUPTION };
+    expect(next({ autoHeal: true }, directory, {}, { network }).kind).toBe("wait");
+    expect(next({ autoHeal: true }, directory, { greetings: [at("http://m2")] }, { network }).kind).toBe(
       "connect",
     );
   });

@@ -36,7 +36,7 @@ export function connectForTakeover({ network }: Facts, { cluster, peers }: Ident
 }
 
 /** Reconfigures the embedded broker of a new member with what the member has learned from its peers: ancestors, and addresses to avoid. */
-export function updateOwnBroker({ flags, folder, network }: Facts, { ancestors }: Lineage): Step | undefined {
+export function updateOwnBroker({ flags, directory, network }: Facts, { ancestors }: Lineage): Step | undefined {
   if (!flags.hasOwnBroker || network === undefined) return undefined;
   // A member that found its cluster through an incoming connection didn't know the ancestors then. Its broker must announce them to returning members.
   if (network.ancestors.length === 0 && ancestors.length > 0)
@@ -44,12 +44,12 @@ export function updateOwnBroker({ flags, folder, network }: Facts, { ancestors }
   // In a clone of a cluster, `member add` prints the addresses of the originals. The broker must stop dialing them.
   const { peers, avoided: blockedUrls = [] } = network;
   const dialedUrls = [...flags.givenPeers, ...peers].filter((url) => !blockedUrls.includes(url));
-  const originals = vacatedUrls(folder.record.addresses).filter((url) => dialedUrls.includes(url));
+  const originals = vacatedUrls(directory.record.addresses).filter((url) => dialedUrls.includes(url));
   if (originals.length === 0) return undefined;
   return { kind: "connect", network: { ...network, avoided: [...blockedUrls, ...originals] } };
 }
 
-function networkForMember({ flags, folder: { record }, heard: responses }: Facts, identity: Identity): Network {
+function networkForMember({ flags, directory: { record }, heard: responses }: Facts, identity: Identity): Network {
   const { cluster, clusterId } = identity;
   const { addresses } = record;
   const brokerCluster = flags.brokersOf(cluster, clusterId);

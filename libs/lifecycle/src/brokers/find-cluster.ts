@@ -16,8 +16,8 @@ import { connectTo } from "./connect";
 
 /** Finds the brokers for a member that has no data. */
 export function findCluster(input: Facts): Step | undefined {
-  const { flags, folder, network } = input;
-  const { agreement, addresses, membership } = folder.record;
+  const { flags, directory, network } = input;
+  const { agreement, addresses, membership } = directory.record;
   if (!flags.hasOwnBroker) {
     const mustFindCluster = flags.mustJoin && !hasAskedForId(membership);
     return (
@@ -31,7 +31,7 @@ export function findCluster(input: Facts): Step | undefined {
 /** Finds the brokers for a member whose data are retired because it must join another cluster. */
 export function findClusterToRejoin(input: Facts): Step | undefined {
   if (!input.flags.hasOwnBroker) return connectTo(foundingNetwork(input), input.network);
-  return searchPeers(withoutCancelledBrokers(input), input.folder.record.addresses.rejoin ?? []);
+  return searchPeers(withoutCancelledBrokers(input), input.directory.record.addresses.rejoin ?? []);
 }
 
 /** Waits until a member of the cluster shows up on shared brokers. No member listens at the addresses of `--join` then, so the cluster can be found only by its name. */
@@ -51,7 +51,7 @@ function awaitAtSharedBrokers({ flags, heard: { notices }, elapsedMs }: Facts): 
  * @param rejoinUrls The peer URLs of a recovered cluster that the member must join, or of the predecessor that it goes back to.
  */
 function searchPeers(input: Facts, rejoinUrls: readonly string[] | undefined): Step | undefined {
-  const { flags, folder, heard: responses, network } = input;
+  const { flags, directory, heard: responses, network } = input;
   const urls = [...(rejoinUrls ?? []), ...flags.givenPeers];
   const isRejoining = rejoinUrls !== undefined;
   const isFounder = flags.whenEmpty === "found" && !flags.mustJoin && !isRejoining;
@@ -74,7 +74,7 @@ function searchPeers(input: Facts, rejoinUrls: readonly string[] | undefined): S
   );
   // From now on this initial member begins no cluster, even if the recovered one is down at its next start.
   if (isFounder && recovered.length > 0)
-    return write(withAddresses(folder.record, { rejoin: recovered.map(({ url }) => url) }));
+    return write(withAddresses(directory.record, { rejoin: recovered.map(({ url }) => url) }));
   const generationsAhead = generationOf(newest) - generationOf(current);
   if (generationsAhead > 0) return connectTo(toNetwork(newest, urls), network);
   // At older brokers, an initial member could begin an empty cluster, and a former member could join the cluster that was replaced.
@@ -125,7 +125,7 @@ function findViaInitialCluster({ flags, heard: responses }: Facts, urls: readonl
 
 /** Sends a member that waits to join a recovered cluster back to the predecessor. That happens if the predecessor has outlived the recovered cluster, and no member of the recovered cluster runs any more. */
 function leaveCancelledRecovery(input: Facts, current: Network, urls: readonly string[]): Step | undefined {
-  const { flags, folder, heard: responses } = input;
+  const { flags, directory, heard: responses } = input;
   const servers = greeted(responses.greetings).filter(({ cluster }) => cluster === current.cluster);
   if (isCancelled(current, input))
     return servers[0] && connectTo(toNetwork(newestFirst(servers)[0]!, urls), current);
@@ -139,7 +139,7 @@ function leaveCancelledRecovery(input: Facts, current: Network, urls: readonly s
   if (responses.notices.length > 0 || rejoin.length === 0) return undefined;
   const recovery = { clusterId: report.about, orderedAt: report.orderedAt };
   return write({
-    ...withAddresses(folder.record, { rejoin }),
+    ...withAddresses(directory.record, { rejoin }),
     cancellation: { state: "cancelled", recovery },
   });
 }
@@ -159,7 +159,7 @@ function isCancelled(brokers: BrokerIdentity, input: Facts): boolean {
   return orderedAt({ ancestors: [], ...brokers }) <= cancelled.orderedAt;
 }
 
-function cancelledRecovery({ folder: { record } }: Facts): RecoveryId | undefined {
+function cancelledRecovery({ directory: { record } }: Facts): RecoveryId | undefined {
   return record.cancellation.state === "cancelled" ? record.cancellation.recovery : undefined;
 }
 

@@ -13,7 +13,7 @@ type Ids = Pick<Identity, "memberId" | "clusterId">;
  * Some fields are costly or can't be read in every directory, so each may be read only when it is needed. Times are milliseconds since 1970.
  * A wrong clock or a copy falsifies them, so they decide only in directories without markers.
  */
-export interface FolderFacts {
+export interface DataDirectoryState {
   /** The path of the directory into which a restore did not finish, if there is one. */
   readonly halfRestored: string | undefined;
   readonly contents: Contents;

@@ -1,9 +1,9 @@
 import { randomPick, seededPrng } from "@quorate/base";
-import { FOLDER_CHANGE_TEXTS, folderProblemText } from "../advice/folder-texts";
-import type { EtcdFiles, FolderFacts, OwnDirectory } from "./folder-facts";
-import { judgeFolder, type FolderFlags } from "./judge-folder";
+import { DIRECTORY_CHANGE_TEXTS, directoryProblemText } from "../advice/folder-texts";
+import type { EtcdFiles, DataDirectoryState, OwnDirectory } from "./folder-facts";
+import { detectMemberDirChange, type DirectoryFlags } from "./judge-folder";
 
-interface Scene extends Partial<Omit<FolderFacts, "etcd" | "own"> & FolderFlags> {
+interface Scene extends Partial<Omit<DataDirectoryState, "etcd" | "own"> & DirectoryFlags> {
   readonly etcd?: Partial<EtcdFiles>;
   readonly own?: Partial<OwnDirectory>;
 }
@@ -46,10 +46,10 @@ function judged({ etcd, own, ...scene }: Scene): string {
       ...{ hasPromised: true, isChosen: true, markedLogs: [], ranAt: RAN_AT, hasTrueTimes: true, ...own },
     },
   };
-  const verdict = judgeFolder(facts, facts);
-  if (verdict.kind === "outdated") return `outdated: ${FOLDER_CHANGE_TEXTS[verdict.change]}`;
+  const verdict = detectMemberDirChange(facts, facts);
+  if (verdict.kind === "outdated") return `outdated: ${DIRECTORY_CHANGE_TEXTS[verdict.change]}`;
   if (verdict.kind !== "refused") return verdict.kind;
-  const text = folderProblemText(verdict.problem, { folder: "f", member: "f/member", own: "f/quorate" });
+  const text = directoryProblemText(verdict.problem, { folder: "f", member: "f/member", own: "f/quorate" });
   return `${verdict.problem.kind === "diverged" ? "diverged" : "refused"}: ${text}`;
 }
 

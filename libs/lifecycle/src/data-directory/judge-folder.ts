@@ -1,20 +1,20 @@
 import { compareLogEnds } from "@quorate/lineage";
-import type { FolderFacts, OwnDirectory } from "./folder-facts";
+import type { DataDirectoryState, OwnDirectory } from "./folder-facts";
 import { hasIgnoredReplacement, isRenamedOnAdvice } from "../migrations";
 
 /** What has happened to the subdirectory `member` since the last start. As in etcd, that subdirectory decides which data the member has. */
-export type FolderVerdict =
+export type DirectoryVerdict =
   | { readonly kind: "unchanged" }
   /** The rest of the data directory is out of date, and is quarantined. */
-  | { readonly kind: "outdated"; readonly change: FolderChange }
+  | { readonly kind: "outdated"; readonly change: DirectoryChange }
   /** `member` was replaced, but the member has gone on with the former data since. */
   | { readonly kind: "ignored" }
-  | { readonly kind: "refused"; readonly problem: FolderProblem };
+  | { readonly kind: "refused"; readonly problem: DirectoryProblem };
 
-export type FolderChange = "removed" | "replaced" | "etcd-ran-again";
+export type DirectoryChange = "removed" | "replaced" | "etcd-ran-again";
 
 /** Why a data directory can't be used until an operator has put it in order. */
-export type FolderProblem =
+export type DirectoryProblem =
   | { readonly kind: "half-restored"; readonly directory: string }
   /** `member/member` exists. */
   | { readonly kind: "nested" }
@@ -28,14 +28,14 @@ export type FolderProblem =
   /** etcd and Quorate each have writes that the other lacks. The times are those of their last runs. */
   | { readonly kind: "diverged"; readonly etcdRanAt: number; readonly quorateRanAt: number };
 
-export interface FolderFlags {
+export interface DirectoryFlags {
   readonly initialClusterState: string;
   readonly forceNewCluster: boolean;
 }
 
-const UNCHANGED: FolderVerdict = { kind: "unchanged" };
-const REMOVED: FolderVerdict = { kind: "outdated", change: "removed" };
-const REPLACED: FolderVerdict = { kind: "outdated", change: "replaced" };
+const UNCHANGED: DirectoryVerdict = { kind: "unchanged" };
+const REMOVED: DirectoryVerdict = { kind: "outdated", change: "removed" };
+const REPLACED: DirectoryVerdict = { kind: "outdated", change: "replaced" };
 const MIXED = refused({ kind: "mixed" });
 /** The term in which a restored log ends, both with etcd's restore and with Quorate's. The first leader begins the next term. */
 export const RESTORED_TERM = 1;
@@ -43,14 +43,14 @@ export const RESTORED_TERM = 1;
 const TIMESTAMP_TOLERANCE_MS = 1000;
 
 /** Finds out whether an operator has removed or replaced the subdirectory `member` since the last start. */
-export function judgeFolder(state: FolderFacts, flags: FolderFlags): FolderVerdict {
+export function detectMemberDirChange(state: DataDirectoryState, flags: DirectoryFlags): DirectoryVerdict {
   const { halfRestored: halfRestoredPath, own: takeover } = state;
   if (halfRestoredPath !== undefined) return refused({ kind: "half-restored", directory: halfRestoredPath });
   return takeover === undefined ? classifyNative(state, flags) : classifyTakenOver(state, takeover, flags);
 }
 
 /** Classifies a data directory that Quorate created. There `member` holds the data, and `member.json` beside it says whose they are. */
-function classifyNative(state: FolderFacts, { forceNewCluster }: FolderFlags): FolderVerdict {
+function classifyNative(state: DataDirectoryState, { forceNewCluster }: DirectoryFlags): DirectoryVerdict {
   const { stored: storedIdentity, contents } = state;
   if (storedIdentity === undefined || contents === "other") return UNCHANGED;
   if (contents === "nothing") return storedIdentity.hasRun ? REMOVED : UNCHANGED;
@@ -67,7 +67,7 @@ function classifyNative(state: FolderFacts, { forceNewCluster }: FolderFlags): F
 }
 
 /** Classifies a data directory that was taken over from etcd. The data are in Quorate's own subdirectory, and are valid as long as `member` has their marker. */
-function classifyTakenOver(state: FolderFacts, takeover: OwnDirectory, flags: FolderFlags): FolderVerdict {
+function classifyTakenOver(state: DataDirectoryState, takeover: OwnDirectory, flags: DirectoryFlags): DirectoryVerdict {
   const { contents } = state;
   if (contents === "nothing" || contents === "other") return classifyWithoutData(state, takeover, flags);
   if (takeover.needsMark && !takeover.isMarked) return REPLACED;
@@ -75,7 +75,7 @@ function classifyTakenOver(state: FolderFacts, takeover: OwnDirectory, flags: Fo
   return classifyEtcdFiles(state, takeover);
 }
 
-function classifyWithoutData(state: FolderFacts, takeover: OwnDirectory, flags: FolderFlags): FolderVerdict {
+function classifyWithoutData(state: DataDirectoryState, takeover: OwnDirectory, flags: DirectoryFlags): DirectoryVerdict {
   const { contents } = state;
   const { isMarked: hasMarker, needsMark: expectsMarker } = takeover;
   if (state.isNested) return refused({ kind: "nested" });
@@ -89,7 +89,7 @@ function classifyWithoutData(state: FolderFacts, takeover: OwnDirectory, flags: 
   return hasMarker || !expectsMarker || isRenamedOnAdvice(takeover) ? UNCHANGED : REMOVED;
 }
 
-function classifyEtcdFiles(state: FolderFacts, takeover: OwnDirectory): FolderVerdict {
+function classifyEtcdFiles(state: DataDirectoryState, takeover: OwnDirectory): DirectoryVerdict {
   const { etcd } = state;
   const { taken: logEndAtTakeover, isMarked: hasMarker } = takeover;
   const log = logEndAtTakeover && etcd.log;
@@ -111,7 +111,7 @@ function classifyEtcdFiles(state: FolderFacts, takeover: OwnDirectory): FolderVe
 }
 
 /** Classifies a data directory in which etcd has run again since the takeover began. */
-function classifyAfterEtcdRan({ etcd }: FolderFacts, takeover: OwnDirectory): FolderVerdict {
+function classifyAfterEtcdRan({ etcd }: DataDirectoryState, takeover: OwnDirectory): DirectoryVerdict {
   if (takeover.hasData) return refused({ kind: "diverged", etcdRanAt: etcd.ranAt, quorateRanAt: takeover.ranAt });
   // A member that has promised nothing in the takeover's ballot may begin again, because no other member relies on it.
   return takeover.hasPromised
@@ -119,10 +119,10 @@ function classifyAfterEtcdRan({ etcd }: FolderFacts, takeover: OwnDirectory): Fo
     : { kind: "outdated", change: "etcd-ran-again" };
 }
 
-function classifyUnmarkedReplacement(state: FolderFacts, takeover: OwnDirectory): FolderVerdict {
+function classifyUnmarkedReplacement(state: DataDirectoryState, takeover: OwnDirectory): DirectoryVerdict {
   return hasIgnoredReplacement(state, takeover) ? { kind: "ignored" } : REPLACED;
 }
 
-function refused(problem: FolderProblem): FolderVerdict {
+function refused(problem: DirectoryProblem): DirectoryVerdict {
   return { kind: "refused", problem };
 }

@@ -12,7 +12,7 @@ export type UnfinishedWork =
   "settling" | "quarantine" | "initial-backup" | "recovery-in-place" | "recovery-by-restore";
 
 /** What a starting member finds on its disk. */
-export interface Folder {
+export interface DiskState {
   /** The raft-node's directory, for messages. */
   readonly path: string;
   readonly unfinished?: UnfinishedWork | undefined;

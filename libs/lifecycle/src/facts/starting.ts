@@ -1,13 +1,13 @@
 import type { Ancestor } from "@quorate/lineage";
 import type { Flags } from "./flags";
-import type { Folder } from "./folder";
+import type { DiskState } from "./folder";
 import type { BrokerName } from "./messages";
 import type { QueryResponses } from "./questions";
 
 /** Everything on which the next step of a starting member depends. */
 export interface Facts {
   readonly flags: Flags;
-  readonly folder: Folder;
+  readonly directory: DiskState;
   /** The responses to the queries of this round. A missing response has not been requested yet. */
   readonly heard: Partial<QueryResponses>;
   /** The names of all members that this process has seen running, in any round. */

@@ -17,7 +17,7 @@ export function needsNewId(input: Facts): boolean {
 }
 
 /** Like {@link needsNewId}, but judged only by what is on the disk. */
-export function hasLeftFormerId({ folder: { hasQuarantined, record } }: Facts): boolean {
+export function hasLeftFormerId({ directory: { hasQuarantined, record } }: Facts): boolean {
   return hasQuarantined === true || hasAskedForId(record.membership) || record.addresses.rejoin !== undefined;
 }
 
@@ -27,11 +27,11 @@ export function hasLeftFormerId({ folder: { hasQuarantined, record } }: Facts): 
  * @param clusterId The cluster in which a member has run in this directory.
  */
 export function joinUnderNewId(input: Facts, clusterId = input.flags.givenIds?.clusterId): Step {
-  const { folder, drawn: randomIds } = input;
-  const { record } = folder;
+  const { directory, drawn: randomIds } = input;
+  const { record } = directory;
   const id = findStoredId(input);
   if (id === undefined)
-    return folder.contents === "unused-log"
+    return directory.contents === "unused-log"
       ? { kind: "quarantine", part: "data", note: { kind: "unused-log-quarantined" } }
       : write({ ...record, membership: { state: "joining", memberId: randomIds.memberId } });
   const outcome = askLeader(input, "admission", { id, requestedRole: requestedRoleOf(input), clusterId });
@@ -45,7 +45,7 @@ export function joinUnderNewId(input: Facts, clusterId = input.flags.givenIds?.c
 }
 
 /** Returns the member id that an earlier step has stored in this directory, unless a new one is needed. */
-function findStoredId({ folder: { record }, heard: { admission } }: Facts): bigint | undefined {
+function findStoredId({ directory: { record }, heard: { admission } }: Facts): bigint | undefined {
   const { membership, directoryId } = record;
   if (membership.state !== "joining" && membership.state !== "admitted") return undefined;
   // An admitted record without a directory id has lost files. So the member may have voted under this id already.
@@ -56,8 +56,8 @@ function findStoredId({ folder: { record }, heard: { admission } }: Facts): bigi
 
 /** Returns the role for which this member asks the leader. */
 export function requestedRoleOf(input: Facts): RequestedRole {
-  const { flags, folder, network } = input;
-  const { addresses, membership } = folder.record;
+  const { flags, directory, network } = input;
+  const { addresses, membership } = directory.record;
   const isRejoining = addresses.rejoin !== undefined;
   // A recovered cluster begins with one voter, and wants its former members back.
   if (["return", "voter"].includes(flags.requestedRole) && (isRejoining || isClusterRecovered(input))) {
@@ -65,7 +65,7 @@ export function requestedRoleOf(input: Facts): RequestedRole {
     const wasMember =
       isRejoining ||
       membership.state === "active" ||
-      (flags.isSeparateNode && folder.hasQuarantined === true) ||
+      (flags.isSeparateNode && directory.hasQuarantined === true) ||
       flags.requestedRole === "return";
     // A former member that the operator has removed since a failover must not take a vote back to the lost site.
     return wasMember && isClusterFailedOver(input) ? "standby" : "voter";
@@ -79,7 +79,7 @@ export function requestedRoleOf(input: Facts): RequestedRole {
  * @param dataProblem Why the member gives up the data that it still has, for the log.
  */
 export function askLeader(
-  { heard: responses, folder }: Facts,
+  { heard: responses, directory }: Facts,
   about: "admission" | "dryRun",
   request: AdmissionRequest,
   dataProblem?: Unfitness,
@@ -91,7 +91,7 @@ export function askLeader(
   const { id, clusterId } = request;
   const leader = findLeader(
     responses.notices,
-    clusterId === undefined ? undefined : lineageOf(folder.record, clusterId),
+    clusterId === undefined ? undefined : lineageOf(directory.record, clusterId),
   );
   if (leader.kind !== "leader")
     return delayed({ ...leader, hearsOtherLeader: responses.notices.some(isFromLeader) });

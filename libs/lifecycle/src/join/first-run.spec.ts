@@ -68,8 +68,8 @@ describe("a member before its first run", () => {
   });
 
   it("asks nobody for the lineage that it has agreed on, unless it is admitted anew", () => {
-    const folder = emptyWith({ agreement: { clusterId: 8n, directories: new Map() } });
-    const facts = factsOf({}, folder, { notices: undefined });
+    const directory = emptyWith({ agreement: { clusterId: 8n, directories: new Map() } });
+    const facts = factsOf({}, directory, { notices: undefined });
     expect(firstRun(facts, ids).kind).toBe("write");
     expect(firstRun(facts, ids, "admitted")).toEqual(asks("notices"));
   });

@@ -14,8 +14,8 @@ type Ids = Pick<Identity, "memberId" | "clusterId" | "origin">;
  * @param idSource "admitted": the leader has just granted the id. "listed": it comes from the initial members, the flags, etcd or the list of members.
  */
 export function firstRun(input: Facts, ids: Ids, idSource: "admitted" | "listed" = "listed"): Step {
-  const { flags, folder } = input;
-  const { record } = folder;
+  const { flags, directory } = input;
+  const { record } = directory;
   const { identity, membership } = record;
   const { memberId, clusterId } = ids;
   const isStored =
@@ -41,8 +41,8 @@ export function firstRun(input: Facts, ids: Ids, idSource: "admitted" | "listed"
 }
 
 function storeIdentity(input: Facts, ids: Ids, isAdmitted: boolean): Step {
-  const { flags, folder, heard: responses, network, drawn: randomIds } = input;
-  const { record } = folder;
+  const { flags, directory, heard: responses, network, drawn: randomIds } = input;
+  const { record } = directory;
   const { memberId, clusterId } = ids;
   const { hasRun = false, peers = [] } = record.identity ?? {};
   const stateWithoutAdmission = record.membership.state === "active" ? "active" : "blank";

@@ -101,7 +101,7 @@ describe("an empty initial member that a recovered cluster has called", () => {
     const brokers = { cluster: "c", brokerCluster: "c~9" };
     const facts = {
       flags: { ...flags, peerUrls: ["http://m2"], givenPeers: [], without: [] },
-      folder: { contents: "empty", record: { ...NO_RECORD, directoryId: "new" } },
+      directory: { contents: "empty", record: { ...NO_RECORD, directoryId: "new" } },
       network: { ...brokers, ancestors: [], peers: [] },
       met: [],
       heard: {

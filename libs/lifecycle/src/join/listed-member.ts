@@ -16,7 +16,7 @@ import { firstRun } from "./first-run";
 /** Decides for a member or a raft-node that an operator has added. */
 export function joinAsAdded(input: Facts): Step {
   if (!input.flags.isSeparateNode) return joinByPeerUrls(input);
-  const ids = input.flags.givenIds ?? input.folder.record.identity;
+  const ids = input.flags.givenIds ?? input.directory.record.identity;
   return ids === undefined ? findOwnId(input) : joinById(input, ids);
 }
 
@@ -33,11 +33,11 @@ function joinByPeerUrls(input: Facts): Step {
 
 /** Joins a raft-node that knows its ids, after asking its peers whether it has run before. */
 function joinById(input: Facts, { memberId, clusterId }: Pick<Identity, "memberId" | "clusterId">): Step {
-  const { flags, folder, heard: responses, drawn: randomIds } = input;
+  const { flags, directory, heard: responses, drawn: randomIds } = input;
   const { notices, past: runHistory } = responses;
   const keepId = (): Step => firstRun(input, { memberId, clusterId, origin: "joined" });
   // An interrupted first start resumes, unless the member has since run in another directory, such as the mount point of this one.
-  const isResumed = folder.record.identity !== undefined;
+  const isResumed = directory.record.identity !== undefined;
   if (notices === undefined) return ask({ about: "notices" });
   const peers = notices.filter((notice) => isOfCluster(notice, { clusterId })).map(({ sender }) => sender);
   if (isResumed && peers.length === 0) return keepId();
@@ -52,7 +52,7 @@ function joinById(input: Facts, { memberId, clusterId }: Pick<Identity, "memberI
   if (runHistory === undefined)
     return ask({ about: "past", self: memberId, asked: peers, clusterIdentity: { clusterId } });
   // An initial member gives its directory an id before the others agree on it. So a directory without one is not the agreed one.
-  const hasLostDirectory = runHistory === "has-founded" && folder.record.directoryId === undefined;
+  const hasLostDirectory = runHistory === "has-founded" && directory.record.directoryId === undefined;
   if (runHistory === "has-run" || hasLostDirectory) return healOrRefuse(input, memberId);
   // Without a leader, the majority may need this member.
   const isNeededForMajority = runHistory !== "unknown" && !notices.some(isFromLeader);

@@ -18,9 +18,9 @@ export function isRenamedOnAdvice(takeover: {
  * drop all writes since.
  */
 export function hasIgnoredReplacement(
-  folder: { readonly arrivedAt: number; readonly stored: object | undefined },
+  directory: { readonly arrivedAt: number; readonly stored: object | undefined },
   takeover: { readonly hasTrueTimes: boolean; readonly ranAt: number },
 ): boolean {
   // `quorate restore` of a whole directory brings `member.json`, too.
-  return takeover.hasTrueTimes && takeover.ranAt > folder.arrivedAt && folder.stored === undefined;
+  return takeover.hasTrueTimes && takeover.ranAt > directory.arrivedAt && directory.stored === undefined;
 }

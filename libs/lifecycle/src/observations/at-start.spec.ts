@@ -4,12 +4,12 @@ import { afterRecovery } from "../recovery";
 
 describe("a starting member with data", () => {
   it("first greets every address that it knows, and waits for its own ones", () => {
-    const folder = usedWith({ addresses: { own: ["http://old"], formerPeers: ["http://m4"] } });
+    const directory = usedWith({ addresses: { own: ["http://old"], formerPeers: ["http://m4"] } });
     const [own, others] = [
       ["http://m1", "http://old"],
       ["http://m2", "http://m3", "http://m4"],
     ];
-    expect(next({ givenPeers: ["http://m3"] }, folder, { greetings: undefined }, OFFLINE)).toEqual(
+    expect(next({ givenPeers: ["http://m3"] }, directory, { greetings: undefined }, OFFLINE)).toEqual(
       asks("greetings", { urls: [...own, ...others], purpose: "start", waitsFor: own }),
     );
     expect(next({}, {}, { greetings: undefined })).toEqual(
@@ -25,12 +25,12 @@ describe("a starting member with data", () => {
   });
 
   it("greets as a possible clone that was restored on purpose, and keeps its data", () => {
-    const folder = usedWith({
+    const directory = usedWith({
       etcdRestore: { revivedClusterId: 8n },
       addresses: { vacated: [{ memberId: 1n, url: "http://old" }] },
     });
-    expect(next({}, folder, { greetings: undefined })).toMatchObject(asks("greetings"));
-    expect(next({}, folder, { greetings: [successor(5)] }).kind).toBe("run");
+    expect(next({}, directory, { greetings: undefined })).toMatchObject(asks("greetings"));
+    expect(next({}, directory, { greetings: [successor(5)] }).kind).toBe("run");
   });
 
   it("keeps its data if the recovery was one of an earlier cluster with the same id", () => {

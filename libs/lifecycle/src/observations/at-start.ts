@@ -7,8 +7,8 @@ import { isBinding, sightingsAt, successorsAmong, type Successor } from "./succe
 
 /** Returns the members of clusters that have replaced this member's cluster. The one that decides comes first. */
 export function lookForSuccessors(input: Facts, identity: Identity): Successor[] | Question {
-  const { flags, folder, heard: responses } = input;
-  const { record } = folder;
+  const { flags, directory, heard: responses } = input;
+  const { record } = directory;
   const own = lineageOf(record, identity.clusterId);
   if (!flags.hasOwnBroker)
     return successorsAmong(record.notedSuccessor ? [{ lineage: record.notedSuccessor, where: "" }] : [], own);
@@ -23,18 +23,18 @@ export function greetingsQuestion(input: Facts, identity: Identity): Question {
 }
 
 /** Whether any listed peer runs in a cluster that names this member's cluster as replaced. */
-export function hasSuccessorAtPeers({ flags, folder, heard: responses }: Facts, identity: Identity): boolean | Question {
+export function hasSuccessorAtPeers({ flags, directory, heard: responses }: Facts, identity: Identity): boolean | Question {
   if (!flags.hasOwnBroker) return false;
   if (responses.greetings === undefined) return { about: "greetings", urls: identity.peers, purpose: "check" };
-  const own = lineageOf(folder.record, identity.clusterId);
+  const own = lineageOf(directory.record, identity.clusterId);
   return successorsAmong(sightingsAt(greeted(responses.greetings)), own).length > 0;
 }
 
 /** Returns the address at which this very member already runs, if this data directory is a clone. Two brokers of one name don't connect, so only a probe finds the original, and only before this process listens itself. */
 export function lookForRunningSelf(input: Facts, identity: Identity): string | undefined | Question {
-  const { flags, folder, heard: responses, network } = input;
+  const { flags, directory, heard: responses, network } = input;
   if (!flags.hasOwnBroker || network !== undefined) return undefined;
-  const ownUrls = [...flags.peerUrls, ...(folder.record.addresses.own ?? [])];
+  const ownUrls = [...flags.peerUrls, ...(directory.record.addresses.own ?? [])];
   if (responses.greetings === undefined)
     return {
       about: "greetings",
@@ -50,8 +50,8 @@ export function lookForRunningSelf(input: Facts, identity: Identity): string | u
 }
 
 /** Returns the peer URLs at which this member has listened at its last start. On shared brokers it listens at none. */
-export function lastListenedUrls({ flags, folder }: Facts): readonly string[] {
-  return flags.hasOwnBroker ? (folder.record.addresses.own ?? []) : [];
+export function lastListenedUrls({ flags, directory }: Facts): readonly string[] {
+  return flags.hasOwnBroker ? (directory.record.addresses.own ?? []) : [];
 }
 
 /** Whether `quorate recover` or a failover has made the cluster that this process has found. */
@@ -76,19 +76,19 @@ export function isAtRenamedBrokers({ network }: Facts): boolean {
 
 /** Returns the input without what a recovery has made obsolete. On shared brokers, a member sees the replaced cluster beside the new one, and the `--cluster-id` of a raft-node still names the cluster from before all recoveries. */
 export function withoutReplacedClusters(input: Facts): Facts {
-  const { flags, folder, heard: responses } = input;
+  const { flags, directory, heard: responses } = input;
   if (flags.hasOwnBroker) return input;
   const notices = responses.notices?.filter(({ lineage }) => !isSuperseded(lineage, input));
   const current = { ...input, heard: notices === undefined ? responses : { ...responses, notices } };
   const successor = findSuccessorOfExplicitId(current);
   if (successor === undefined) return current;
   // If the data belong to a successor, `--force-new-cluster` is a leftover. Obeying it would skip the checks of a normal start, and the member would restart for ever.
-  const forceNewCluster = flags.forceNewCluster && folder.record.membership.state !== "active";
+  const forceNewCluster = flags.forceNewCluster && directory.record.membership.state !== "active";
   const explicitIds = { ...flags.givenIds!, clusterId: successor.clusterId };
   return { ...current, flags: { ...flags, forceNewCluster, givenIds: explicitIds } };
 }
 
-function findSuccessorOfExplicitId({ flags, folder: { record }, heard: responses }: Facts): Lineage | undefined {
+function findSuccessorOfExplicitId({ flags, directory: { record }, heard: responses }: Facts): Lineage | undefined {
   const { givenIds: explicitIds, forceNewCluster } = flags;
   if (explicitIds === undefined) return undefined;
   const replacesExplicitId = (lineage: Lineage | undefined): boolean =>
@@ -100,15 +100,15 @@ function findSuccessorOfExplicitId({ flags, folder: { record }, heard: responses
   return replacesExplicitId(record.lineage) || mayHaveDroppedId ? record.lineage : undefined;
 }
 
-function isSuperseded(lineage: Lineage | undefined, { heard: { notices = [] }, folder }: Facts): boolean {
-  const knownLineages = [folder.record.notedSuccessor, ...notices.map((notice) => notice.lineage)];
+function isSuperseded(lineage: Lineage | undefined, { heard: { notices = [] }, directory }: Facts): boolean {
+  const knownLineages = [directory.record.notedSuccessor, ...notices.map((notice) => notice.lineage)];
   // A member that has not met the successor yet doesn't know that its cluster has outlived it. A peer of it may.
   const bestInformed =
     knownLineages.find((candidate) => candidate?.outlived !== undefined && candidate.clusterId === lineage?.clusterId) ?? lineage;
   return bestInformed !== undefined && knownLineages.some((other) => other !== undefined && supersedes(other, bestInformed));
 }
 
-function knownUrls({ flags, folder }: Facts, { peers }: Identity): string[] {
-  const { addresses } = folder.record;
+function knownUrls({ flags, directory }: Facts, { peers }: Identity): string[] {
+  const { addresses } = directory.record;
   return [...peers, ...flags.givenPeers, ...(addresses.formerPeers ?? []), ...vacatedUrls(addresses)];
 }

@@ -13,7 +13,7 @@ import {
   says,
   usedBy,
 } from "../../testing/starting-member";
-import type { Folder } from "../facts";
+import type { DiskState } from "../facts";
 import { ACTIVE_RECORD } from "../record";
 
 describe("a member that must not vote with its data", () => {
@@ -27,13 +27,13 @@ describe("a member that must not vote with its data", () => {
     });
   });
 
-  it.each([rolledBack, { corruption: CORRUPTION }])("heals only once a leader would admit it", (folder) => {
-    expect(advised({ autoHeal: true }, folder)).toMatchObject({
+  it.each([rolledBack, { corruption: CORRUPTION }])("heals only once a leader would admit it", (directory) => {
+    expect(advised({ autoHeal: true }, directory)).toMatchObject({
       kind: "wait",
       reason: { kind: "admission", delay: { kind: "no-leader", hearsOtherLeader: false } },
       remedy: { kind: "restore-majority" },
     });
-    expect(next({ autoHeal: true }, folder, GRANTED)).toMatchObject({ kind: "quarantine", part: "data" });
+    expect(next({ autoHeal: true }, directory, GRANTED)).toMatchObject({ kind: "quarantine", part: "data" });
   });
 
   it("doesn't ask the leader of another cluster", () => {
@@ -81,15 +81,15 @@ describe("healing", () => {
     });
   });
 
-  it.each<[string, Partial<Folder>, bigint | undefined]>([
+  it.each<[string, Partial<DiskState>, bigint | undefined]>([
     ["a corrupt log", { corruption: { ...CORRUPTION, memberId: 4n } }, 4n],
     ["a corrupt state without its log", { ...state, ...lost }, 1n],
     ["a corrupt state of retired data", { ...state, ...retired("rolled-back") }, 1n],
     ["retired data", retired("removed"), 1n],
     ["a lost log", lost, undefined],
-  ])("asks the leader before it gives up %s", (_, folder, formerId) => {
+  ])("asks the leader before it gives up %s", (_, directory, formerId) => {
     const request = { id: 77n, formerId, clusterId: 8n, committed: dataUpTo(10).committed };
-    expect(next(heal, folder, { notices: [LEADER] })).toMatchObject(asks("dryRun", { request }));
+    expect(next(heal, directory, { notices: [LEADER] })).toMatchObject(asks("dryRun", { request }));
   });
 
   it("measures only retired data, and notes the writes of diverged ones once", () => {

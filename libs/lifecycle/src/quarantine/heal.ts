@@ -15,9 +15,9 @@ const DISK_SPACE_RETRY_MS = 2000;
  * @returns `undefined` if the data are safe to vote with.
  */
 export function healUnfitData(input: Facts, identity: Identity): Step | undefined {
-  const { flags, folder, heard: responses } = input;
-  const { corruption } = folder;
-  const retirement = retirementIn(folder.record, identity.clusterId);
+  const { flags, directory, heard: responses } = input;
+  const { corruption } = directory;
+  const retirement = retirementIn(directory.record, identity.clusterId);
   const dataProblem = findDataProblem(input, retirement);
   if (dataProblem === undefined) return undefined;
   const recordStep = retirement && recordDivergedWrites(input, retirement);
@@ -26,7 +26,7 @@ export function healUnfitData(input: Facts, identity: Identity): Step | undefine
     return refuse(chooseRefusal(input, identity, retirement));
 
   const isLogUsable =
-    corruption?.part === "state" && folder.contents !== "log-lost" && retirement === undefined;
+    corruption?.part === "state" && directory.contents !== "log-lost" && retirement === undefined;
   if (responses.room === undefined) return ask({ about: "room", part: isLogUsable ? "state" : "log" });
   const { hindrance: problem } = responses.room;
   if (problem !== undefined)
@@ -39,8 +39,8 @@ export function healUnfitData(input: Facts, identity: Identity): Step | undefine
 
 /** Quarantines the log once the leader would admit its member under a new id. Until then it stays in place, because a cluster without a majority may still need it. */
 function quarantineLog(input: Facts, identity: Identity, dataProblem: Unfitness): Step {
-  const { flags, folder, heard: responses, drawn: randomIds, network } = input;
-  const { corruption, record } = folder;
+  const { flags, directory, heard: responses, drawn: randomIds, network } = input;
+  const { corruption, record } = directory;
   const retiredId = dataProblem.kind === "retired" ? identity.memberId : undefined;
   const request = {
     id: randomIds.memberId,
@@ -61,7 +61,7 @@ function quarantineLog(input: Facts, identity: Identity, dataProblem: Unfitness)
 }
 
 /** Reads how far retired data reach, and records any committed writes in them that the leader lacks. */
-function recordDivergedWrites({ folder: { record }, heard: responses }: Facts, retirement: Retired): Step | undefined {
+function recordDivergedWrites({ directory: { record }, heard: responses }: Facts, retirement: Retired): Step | undefined {
   const { ownData, dryRun } = responses;
   const isDiverged = retirement.state === "diverged";
   if (ownData === undefined)
@@ -72,18 +72,18 @@ function recordDivergedWrites({ folder: { record }, heard: responses }: Facts, r
   return write({ ...record, retirement: { ...retirement, extraWrites } });
 }
 
-function findDataProblem({ folder }: Facts, retirement: Retired | undefined): Unfitness | undefined {
+function findDataProblem({ directory }: Facts, retirement: Retired | undefined): Unfitness | undefined {
   if (retirement !== undefined) return { kind: "retired", retirement };
-  if (folder.corruption !== undefined) return { kind: "corrupt", why: folder.corruption.why };
-  return folder.contents === "log-lost" ? { kind: "log-lost" } : undefined;
+  if (directory.corruption !== undefined) return { kind: "corrupt", why: directory.corruption.why };
+  return directory.contents === "log-lost" ? { kind: "log-lost" } : undefined;
 }
 
 function chooseRefusal(
-  { folder }: Facts,
+  { directory }: Facts,
   { memberId }: Identity,
   retirement: Retired | undefined,
 ): RefusalReason {
-  if (folder.corruption !== undefined) return { kind: "corrupt", explanation: folder.corruption.explanation };
+  if (directory.corruption !== undefined) return { kind: "corrupt", explanation: directory.corruption.explanation };
   return retirement === undefined
     ? { kind: "log-lost", memberId }
     : { kind: "retired", retirement, memberId };

@@ -33,14 +33,14 @@ describe("a member of a replaced cluster", () => {
   it("asks the successor for a vote, and says which writes it quarantines", () => {
     const extraWrites = { fromRevision: 7, toRevision: 8 };
     const { record } = retired("replaced", { extraWrites });
-    const folder = {
+    const directory = {
       record: {
         ...record,
         addresses: { rejoin: ["http://m2"] },
         agreement: { clusterId: 8n, directories: new Map() },
       },
     };
-    const step = (heard: Heard, more = {}) => next({}, folder, { notices: [LEADER], ...heard }, more);
+    const step = (heard: Heard, more = {}) => next({}, directory, { notices: [LEADER], ...heard }, more);
     expect(step({ greetings: [successor(5)] }, OFFLINE)).toHaveProperty("network.brokerCluster", "c~9");
     expect(step({})).toMatchObject(asks("dryRun", { request: { id: 77n, requestedRole: "voter" } }));
     expect(step({ dryRun: { kind: "expired", why: "" } }).kind).toBe("refuse");

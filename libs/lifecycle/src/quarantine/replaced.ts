@@ -25,6 +25,6 @@ export function quarantineReplacedData(input: Facts, retirement: Retired): Step 
 }
 
 function quarantineCause(input: Facts): "cancellation" | "failover" | "recovery" {
-  if (input.folder.record.cancellation.state === "cancelled") return "cancellation";
+  if (input.directory.record.cancellation.state === "cancelled") return "cancellation";
   return isClusterFailedOver(input) ? "failover" : "recovery";
 }

@@ -51,7 +51,7 @@ function pickCopy(
   if (use === undefined && candidates.some(({ lineage }) => supersedes(lineage, chosen.lineage)))
     return refuse({ kind: "no-newest-cluster", copies: newestOfEachCluster(candidates) });
   const isBackup = chosen.madeAt !== undefined;
-  if (chosen.folder === undefined && !isBackup)
+  if (chosen.directory === undefined && !isBackup)
     return refuse({ kind: "copy-elsewhere", member: chosen.name });
   const fixes = gaps.flatMap(({ need: howToRead = [], reach: highestRevision = Infinity }) =>
     !isBackup && highestRevision <= chosen.revision ? [] : howToRead,
@@ -75,7 +75,7 @@ function assignDirectory(
   chosen: FoundData,
   side: SplitBrainSide | undefined,
 ): Choice | RecoveryStep {
-  const directory = directories.find(({ path }) => path === chosen.folder) ?? directories[0]!;
+  const directory = directories.find(({ path }) => path === chosen.directory) ?? directories[0]!;
   const otherSide = options.keep === true ? (side?.otherSide ?? findOtherSide(survey, chosen)) : undefined;
   const isInPlace = isActiveLocalCopy(chosen) && chosen.isLogShort !== true;
   if (otherSide !== undefined && !isInPlace) return refuse({ kind: "keep-needs-intact-data" });
@@ -110,6 +110,6 @@ function findMember(
   return { ...listed, id: id ?? (isSeparateNode ? listed.id : undefined), name: name ?? listed.name };
 }
 
-function isActiveLocalCopy({ folder, quarantined }: FoundData): boolean {
-  return folder !== undefined && quarantined === undefined;
+function isActiveLocalCopy({ directory, quarantined }: FoundData): boolean {
+  return directory !== undefined && quarantined === undefined;
 }

@@ -13,7 +13,7 @@ function copy(id: bigint, index: number, more: Partial<FoundData> = {}): FoundDa
   return { name: `m${id}`, memberId: id, where: "", lineage: CLUSTER, revision: index, last, ...more };
 }
 
-const HERE = copy(1n, 20, { folder: "/data" });
+const HERE = copy(1n, 20, { directory: "/data" });
 const BACKUP = copy(0n, 30, { name: "backup", memberId: undefined, madeAt: 0 });
 
 function survey(more: Partial<Survey> = {}, ids = [1n, 2n, 3n]): Survey {
@@ -154,7 +154,7 @@ describe("planRecovery", () => {
     expect([run(reaching(20)).end, run(reaching(21)).end]).toEqual(["order", "unreadable-copies"]);
   });
 
-  const otherCluster = copy(2n, 5, { folder: "/other", lineage: { clusterId: 8n, ancestors: [] } });
+  const otherCluster = copy(2n, 5, { directory: "/other", lineage: { clusterId: 8n, ancestors: [] } });
 
   it.each<[string, Scene]>([
     ["cluster-lives", { survey: survey({ running: [1n, 2n] }) }],
@@ -188,7 +188,7 @@ describe("planRecovery", () => {
     [
       "the chosen log has grown",
       "fuller-copy",
-      { survey: survey({ copies: [copy(1n, 21, { folder: "/data" })] }) },
+      { survey: survey({ copies: [copy(1n, 21, { directory: "/data" })] }) },
     ],
     ["a voter has written to the witness", "witness-note", { witness: witness(OPEN, 1) }],
     [

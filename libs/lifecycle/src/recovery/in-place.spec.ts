@@ -2,14 +2,14 @@ import { lossIndexOf } from "@quorate/lineage";
 import { FAILED_OVER, REQUEST } from "../../testing/recovered-cluster";
 import { CORRUPTION, FORK, LINEAGE, RUN } from "../../testing/starting-member";
 import { OBSTACLE_TEXTS } from "../advice";
-import type { Folder } from "../facts";
+import type { DiskState } from "../facts";
 import { afterRecovery, findObstacle, orderFor, type Obstacle } from "./in-place";
 
 describe("the source of a recovery", () => {
-  const obstacle = (isFailover: boolean, log: object = {}, folder: Partial<Folder> = {}) =>
+  const obstacle = (isFailover: boolean, log: object = {}, directory: Partial<DiskState> = {}) =>
     findObstacle(
       orderFor({ ...REQUEST, isFailover }),
-      { record: RUN, ...folder },
+      { record: RUN, ...directory },
       { memberId: 1n, cluster: "c", clusterId: 8n, last: FORK, readAt: 6000, ...log },
     );
 
@@ -20,13 +20,13 @@ describe("the source of a recovery", () => {
     ).toBeUndefined();
   });
 
-  it.each<[string, object, Partial<Folder>, Obstacle]>([
+  it.each<[string, object, Partial<DiskState>, Obstacle]>([
     ["its log has lost entries", { last: { term: 2, index: 9 } }, {}, "log-changed"],
     ["its log has grown", { last: { term: 2, index: 11 } }, {}, "log-changed"],
     ["its data are of another cluster", { clusterId: 6n }, {}, "other-cluster"],
     ["its data are corrupt", {}, { corruption: CORRUPTION }, "corrupt"],
-  ])("drops its order if %s", (_, log, folder, expected) => {
-    expect(obstacle(false, log, folder)).toBe(expected);
+  ])("drops its order if %s", (_, log, directory, expected) => {
+    expect(obstacle(false, log, directory)).toBe(expected);
   });
 
   it("drops a failover that has waited on a stopped machine, but finishes quorate recover", () => {

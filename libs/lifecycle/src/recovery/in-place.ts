@@ -16,7 +16,7 @@
  * anything, and a member that was down follows whenever it returns.
  */
 import { ancestorIn, ancestorsOf, compareLogEnds, type Fork, type Lineage } from "@quorate/lineage";
-import type { QueryResponses, Folder } from "../facts";
+import type { QueryResponses, DiskState } from "../facts";
 import { NONE, retirementIn, withAddresses, type InPlaceOrder, type MemberRecord } from "../record";
 
 /** How long the intent of a failover stays valid. A source that has not begun by then drops it, because the operator has probably taken another course. */
@@ -58,7 +58,7 @@ export function orderFor(request: RecoveryRequest): InPlaceOrder {
  */
 export function findObstacle(
   { lineage, isSource }: InPlaceOrder,
-  { record, corruption }: Pick<Folder, "record" | "corruption">,
+  { record, corruption }: Pick<DiskState, "record" | "corruption">,
   log: QueryResponses["log"],
 ): Obstacle | undefined {
   if (log === "unreadable") return "unreadable";

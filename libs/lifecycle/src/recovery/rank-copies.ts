@@ -19,7 +19,7 @@ export function mostUpToDateFirst(copies: readonly FoundData[]): FoundData[] {
       isInUse(b) - isInUse(a) ||
       isOwn(b) - isOwn(a) ||
       compareLogEnds(b.last, a.last) ||
-      Number(b.folder !== undefined) - Number(a.folder !== undefined),
+      Number(b.directory !== undefined) - Number(a.directory !== undefined),
   );
   return rankedBy(presorted, ranksAbove);
 }

@@ -21,7 +21,7 @@ const recovered = {
   ancestors: [{ clusterId: 1n, fork: { term: 2, index: 10, revision: 10 } }],
 };
 /** A stopped directory, with one letter for the changes of each revision from 2 on. All of them are committed, unless `more` says otherwise. */
-const folder = (name: string, term: number, changes: string, more: Partial<FoundData> = {}): FoundData =>
+const directory = (name: string, term: number, changes: string, more: Partial<FoundData> = {}): FoundData =>
   copy(name, term, changes.length + 1, {
     changes: { fromRevision: 2, hashes: Array.from(changes, (letter) => letter.charCodeAt(0)) },
     committed: { index: changes.length + 1, revision: changes.length + 1 },
@@ -32,8 +32,8 @@ const left: Survey = { members, copies: [], gaps: [], running: [1n], led: undefi
 describe("the copies of a cluster", () => {
   it.each<[string, FoundData, FoundData]>([
     ["a later term before a longer log", copy("a", 3, 10), copy("b", 2, 20)],
-    ["a longer log in the same term", copy("a", 2, 11), copy("b", 2, 10, { folder: "b" })],
-    ["a folder before an equal copy elsewhere", copy("a", 2, 10, { folder: "a" }), copy("b", 2, 10)],
+    ["a longer log in the same term", copy("a", 2, 11), copy("b", 2, 10, { directory: "b" })],
+    ["a folder before an equal copy elsewhere", copy("a", 2, 10, { directory: "a" }), copy("b", 2, 10)],
     ["a backup before a member that lags", copy("a", 2, 11, { madeAt: 0 }), copy("b", 2, 10)],
     [
       "a member before a backup of another cluster",
@@ -62,8 +62,8 @@ describe("the copies of a cluster", () => {
     ],
     [
       "a member before diverged data that were set aside",
-      folder("a", 2, "abc"),
-      folder("b", 3, "axyz", { quarantined }),
+      directory("a", 2, "abc"),
+      directory("b", 3, "axyz", { quarantined }),
     ],
     [
       "a backup before data of another cluster that were set aside",
@@ -109,7 +109,7 @@ describe("the copies of a cluster", () => {
   });
 
   it("name the loss of each choice, and advise no restart, if both sides have acknowledged writes", () => {
-    const copies = [folder("m3", 5, "abcdef"), folder("m1", 3, "abxy")];
+    const copies = [directory("m3", 5, "abcdef"), directory("m1", 3, "abxy")];
     expect(printed(copies[0]!, { ...left, copies })).toEqual([
       "LOST: what m1 has beyond this copy: revisions 4 to 5.",
       "With --use m1 instead:",
@@ -120,31 +120,31 @@ describe("the copies of a cluster", () => {
   it.each<[string, FoundData, FoundData, RegExp]>([
     [
       "equal ends with other writes",
-      folder("m1", 2, "abc"),
-      folder("m2", 2, "abx"),
+      directory("m1", 2, "abc"),
+      directory("m2", 2, "abx"),
       /^LOST: .* revision 4\.$/,
     ],
     [
       "the tail of a deposed leader",
-      folder("m1", 3, "abc"),
-      folder("m2", 2, "axy", { committed: { index: 2, revision: 2 } }),
+      directory("m1", 3, "abc"),
+      directory("m2", 2, "axy", { committed: { index: 2, revision: 2 } }),
       /^Dropped: revisions 3 to 4 of m2/,
     ],
     [
       "the same tail of a member that has retired for it",
-      folder("m1", 3, "abc"),
-      folder("m2", 2, "axy", { committed: { index: 2, revision: 2 }, hasOwnWrites: true }),
+      directory("m1", 3, "abc"),
+      directory("m2", 2, "axy", { committed: { index: 2, revision: 2 }, hasOwnWrites: true }),
       /^LOST: .* revisions 3 to 4\. Those after 2 may never/,
     ],
     [
       "copies that part before a compaction",
-      folder("m1", 3, "abc", { changes: { fromRevision: 4, hashes: [0] } }),
-      folder("m2", 2, "axy"),
+      directory("m1", 3, "abc", { changes: { fromRevision: 4, hashes: [0] } }),
+      directory("m2", 2, "axy"),
       /^LOST: .* up to 4\. It can't be known where/,
     ],
     [
       "a newer backup of another cluster",
-      folder("m1", 2, ""),
+      directory("m1", 2, ""),
       copy("backup", 2, 1e9, { madeAt: 0, lineage: { clusterId: 2n, ancestors: [] } }),
       /^LOST: what backup has, up to revision 1000000000\. It is of another cluster/,
     ],
@@ -171,12 +171,12 @@ describe("the copies of a cluster", () => {
   });
 
   it("count no retired member for a majority", () => {
-    const copies = [folder("m1", 2, "ab"), folder("m2", 2, "ab", { retiredAs: "rolled-back" })];
+    const copies = [directory("m1", 2, "ab"), directory("m2", 2, "ab", { retiredAs: "rolled-back" })];
     expect(printed(copies[0]!, { ...left, copies })).toEqual([]);
   });
 
   it("name the copies of which only the end of the log is known", () => {
-    const copies = [folder("m1", 5, "abcd"), copy("m2", 3, 3), folder("m3", 5, "ab"), copy("backup", 2, 2)];
+    const copies = [directory("m1", 5, "abcd"), copy("m2", 3, 3), directory("m3", 5, "ab"), copy("backup", 2, 2)];
     expect(printed(copies[0]!, { ...left, copies })).toEqual([
       expect.stringMatching(/^Not compared: the writes of m2, backup\. /),
       expect.stringMatching(/loses nothing, unless a disk has gone back in time/),
@@ -303,11 +303,11 @@ describe("the loss of a choice", () => {
       copy("b", 2, 10, committing(10)),
       undefined,
     ],
-    ["nothing of a beginning", folder("a", 2, "abc"), folder("b", 2, "ab"), undefined],
+    ["nothing of a beginning", directory("a", 2, "abc"), directory("b", 2, "ab"), undefined],
     [
       "a single write of a deposed leader",
-      folder("a", 3, "ab"),
-      folder("b", 2, "ax", committing(2)),
+      directory("a", 3, "ab"),
+      directory("b", 2, "ax", committing(2)),
       { kind: "unacknowledged", fromRevision: 3 },
     ],
     [
@@ -337,8 +337,8 @@ describe("the loss of a choice", () => {
     ],
     [
       "anything if the changes differ as far back as they are known",
-      folder("a", 2, "abc", committing(2)),
-      folder("b", 3, "axyz", { changes: { fromRevision: 4, hashes: [0, 0] } }),
+      directory("a", 2, "abc", committing(2)),
+      directory("b", 3, "axyz", { changes: { fromRevision: 4, hashes: [0, 0] } }),
       from(undefined),
     ],
   ])("is %s", (_, chosen, other, loss) => {

@@ -78,9 +78,9 @@ function hasResponded({ id }: KnownMember, { inUse }: SurveyResponses): boolean 
 /** Drops duplicate responses: a running member may have responded through several brokers. But each stopped directory counts, since a member may have left several. */
 function deduplicate(responses: readonly SurveyResponse[]): SurveyResponse[] {
   const dedupKey = (response: SurveyResponse): string | bigint | undefined =>
-    (response.isRunning === undefined ? response.copy?.folder : undefined) ?? memberIdOf(response);
+    (response.isRunning === undefined ? response.copy?.directory : undefined) ?? memberIdOf(response);
   return responses
-    .toSorted((a, b) => Number(b.copy?.folder !== undefined) - Number(a.copy?.folder !== undefined))
+    .toSorted((a, b) => Number(b.copy?.directory !== undefined) - Number(a.copy?.directory !== undefined))
     .filter((response, index, all) => all.findIndex((other) => dedupKey(other) === dedupKey(response)) === index);
 }
 

@@ -30,7 +30,7 @@ export interface FoundData extends Copy {
   /** Set if the copy's log may be longer than `last`. At its client address, a member may report only its term and its commit index. */
   readonly mayHaveMore?: boolean;
   /** The path of the member's data directory, if that is on this machine. */
-  readonly folder?: string;
+  readonly directory?: string;
   /** When a backup was made, in milliseconds since 1970. */
   readonly madeAt?: number;
   /** When the leader wrote its newest revision, in milliseconds since 1970. */

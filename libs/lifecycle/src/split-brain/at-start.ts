@@ -23,7 +23,7 @@ import { changeFor, hasJudged, judgePredecessor, mayHaveGoneBack } from "./verdi
  * @returns `undefined` if the member goes on with its data.
  */
 export function meetSuccessorAtStart(input: Facts, identity: Identity): Step | undefined {
-  const { record } = input.folder;
+  const { record } = input.directory;
   const own = lineageOf(record, identity.clusterId);
   const successors = lookForSuccessors(input, identity);
   if ("about" in successors) return ask(successors);
@@ -62,7 +62,7 @@ export function meetSuccessorAtStart(input: Facts, identity: Identity): Step | u
 
 /** Finishes the verdict "cancel": the member goes back to the predecessor, unless its log has a client's write after all. */
 export function checkCancellation(
-  { folder: { record }, heard: responses }: Facts,
+  { directory: { record }, heard: responses }: Facts,
   { clusterId }: Identity,
 ): Step | undefined {
   const { cancellation } = record;

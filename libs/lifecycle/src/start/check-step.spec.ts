@@ -1,5 +1,5 @@
 import { CORRUPTION, factsOf, IDENTITY, LINEAGE, retired, RUN } from "../../testing/starting-member";
-import type { Folder } from "../facts";
+import type { DiskState } from "../facts";
 import type { Step } from "../step";
 import { checkStep } from "./check-step";
 
@@ -12,7 +12,7 @@ const run = (changes: object = {}) => ({
 });
 
 describe("a step", () => {
-  it.each<[string, Partial<Folder>, object]>([
+  it.each<[string, Partial<DiskState>, object]>([
     ["corrupt data", { corruption: CORRUPTION }, run()],
     ["lineage of its own", {}, run({ lineage: { clusterId: 2n } })],
     ["created exactly", {}, run({ data: "create" })],
@@ -24,7 +24,7 @@ describe("a step", () => {
     ["would admit", {}, { kind: "quarantine", part: "data" }],
     ["recovered cluster", {}, { kind: "quarantine", part: "member" }],
     ["recovered cluster", retired("replaced"), { kind: "quarantine", part: "member" }],
-  ])("is stopped if it breaks the rule about %s", (rule, folder, step) => {
-    expect(() => checkStep(factsOf({}, folder), step as Step)).toThrow(rule);
+  ])("is stopped if it breaks the rule about %s", (rule, directory, step) => {
+    expect(() => checkStep(factsOf({}, directory), step as Step)).toThrow(rule);
   });
 });

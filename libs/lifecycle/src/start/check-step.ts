@@ -6,9 +6,9 @@ import { identityOf } from "./identity";
 
 /** Asserts the rules that every step obeys, whichever branch of `decide` has chosen it. Breaking one could lose an acknowledged write. */
 export function checkStep(input: Facts, step: Step): void {
-  const { folder, heard: responses } = input;
-  const { contents, record } = folder;
-  if (step.kind === "run") checkRun(folder, step);
+  const { directory, heard: responses } = input;
+  const { contents, record } = directory;
+  if (step.kind === "run") checkRun(directory, step);
   if ((step.kind === "write" || step.kind === "refuse") && step.record !== undefined) {
     const clusterId = identityOf(input)?.clusterId;
     checkTransitions(statesOf(record, clusterId), statesOf(step.record, clusterId), step.record);
@@ -25,7 +25,7 @@ export function checkStep(input: Facts, step: Step): void {
     );
 }
 
-function checkRun({ contents, record, corruption }: Facts["folder"], { identity, lineage, data }: Run): void {
+function checkRun({ contents, record, corruption }: Facts["directory"], { identity, lineage, data }: Run): void {
   invariant(corruption === undefined, "a member with corrupt data never runs");
   invariant(lineage.clusterId === identity.clusterId, "a member runs with the lineage of its own cluster");
   invariant((data === "create") !== (contents === "member"), "data are created exactly if there are none", {

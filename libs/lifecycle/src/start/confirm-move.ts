@@ -20,11 +20,11 @@ import { ask, refuse, wait, write, type Step } from "../step";
  */
 export function confirmMove(input: Facts, identity: Identity): Step | undefined {
   if (!needsConfirmation(input, identity)) return undefined;
-  const { flags, folder, heard: responses, network } = input;
+  const { flags, directory, heard: responses, network } = input;
   const from = leftUrls(input, identity);
   const isListed = ({ peerUrls }: { readonly peerUrls: readonly string[] }): boolean =>
     haveCommonAddress(peerUrls, flags.peerUrls);
-  const confirmStep = write(withAddresses(folder.record, { own: flags.peerUrls }), { kind: "moved", from });
+  const confirmStep = write(withAddresses(directory.record, { own: flags.peerUrls }), { kind: "moved", from });
   if (flags.movedFrom !== undefined && haveCommonAddress(from, [flags.movedFrom])) return confirmStep;
 
   // If several members move at once, the cluster has no leader to ask. Their own data have the updated list.
@@ -49,7 +49,7 @@ export function confirmMove(input: Facts, identity: Identity): Step | undefined 
 }
 
 function needsConfirmation(input: Facts, identity: Identity): boolean {
-  const { record } = input.folder;
+  const { record } = input.directory;
   const formerUrls = lastListenedUrls(input);
   if (leftUrls(input, identity).length === 0 || haveCommonAddress(formerUrls, input.flags.peerUrls)) return false;
   // The clone of a member that knows no other member can't collide with anybody.

@@ -22,7 +22,7 @@ export function decide(rawInput: Facts): Step {
 }
 
 function nextStep(input: Facts): Step {
-  const { contents, record, unfinished, corruption, etcd } = input.folder;
+  const { contents, record, unfinished, corruption, etcd } = input.directory;
   if (unfinished !== undefined) return { kind: "finish", work: unfinished };
   if (contents === "half-restored") return refuse({ kind: "half-restored" });
   const protection = input.takeover?.kind === "done" ? protectRestoredData(input) : undefined;

@@ -29,13 +29,13 @@ describe("--force-new-cluster", () => {
 
   it("notes the voters that it leaves under the same name, and keeps the ancestors", () => {
     const ancestors = [{ clusterId: 3n }];
-    const folder = usedWith({
+    const directory = usedWith({
       lineage: { ...LINEAGE, ancestors },
       addresses: { formerPeers: ["http://m4"] },
     });
     const voters = [{ name: "m2", peerUrls: ["http://m2"] }];
-    expect(next(force, folder, { voters: undefined })).toEqual(asks("voters"));
-    expect(next(force, folder, { voters })).toMatchObject({
+    expect(next(force, directory, { voters: undefined })).toEqual(asks("voters"));
+    expect(next(force, directory, { voters })).toMatchObject({
       record: {
         lineage: { clusterId: 21n, ancestors },
         addresses: { formerPeers: [], forcedFrom: { clusterId: 8n, voters } },
@@ -93,12 +93,12 @@ describe("--force-new-cluster", () => {
   });
 
   it("doesn't force the empty directory that healing has left", () => {
-    const folder = {
+    const directory = {
       contents: "empty",
       hasQuarantined: true,
       record: { ...NO_RECORD, identity: IDENTITY },
     } as const;
-    expect(next({ autoHeal: true, forceNewCluster: true }, folder)).toMatchObject({
+    expect(next({ autoHeal: true, forceNewCluster: true }, directory)).toMatchObject({
       record: { membership: { state: "joining", memberId: 77n } },
     });
   });

@@ -11,10 +11,10 @@ import { ask, refuse, write, type Step } from "../step";
  * @returns `undefined` if the flag isn't given, or has no effect.
  */
 export function force(input: Facts, identity: Identity): Step | undefined {
-  const { flags, folder } = input;
-  if (!flags.forceNewCluster || folder.contents !== "member" || isLeftOver(input, identity)) return undefined;
-  if (folder.corruption !== undefined)
-    return refuse({ kind: "force-needs-whole-data", explanation: folder.corruption.explanation });
+  const { flags, directory } = input;
+  if (!flags.forceNewCluster || directory.contents !== "member" || isLeftOver(input, identity)) return undefined;
+  if (directory.corruption !== undefined)
+    return refuse({ kind: "force-needs-whole-data", explanation: directory.corruption.explanation });
   if (flags.givenIds !== undefined) return forceToExplicitId(input, identity);
   // Forcing takes two steps, so that the new cluster id is in the record before the raft-node writes it into the log.
   const clusterId = pendingClusterId(identity);
@@ -27,7 +27,7 @@ export function force(input: Facts, identity: Identity): Step | undefined {
     peers: [],
     forced: { clusterId, token },
   };
-  const lineage = lineageOf(folder.record, clusterId);
+  const lineage = lineageOf(directory.record, clusterId);
   return (
     connectAsForced(input, forced) ?? { kind: "run", identity: forced, lineage, data: "force", warnings: [] }
   );
@@ -42,7 +42,7 @@ function pendingClusterId({ forced, clusterId }: Identity): bigint | undefined {
  * Whether the flag is only left over from an earlier start. A member can't tell a lost majority from one that starts slowly. So the flag
  * works only if the last start didn't have it, or if it comes with a new `--initial-cluster-token`.
  */
-function isLeftOver({ flags, folder: { record } }: Facts, identity: Identity): boolean {
+function isLeftOver({ flags, directory: { record } }: Facts, identity: Identity): boolean {
   const { forced, clusterId, cluster } = identity;
   if (flags.givenIds === undefined)
     return forced?.clusterId === clusterId && [undefined, forced.token, cluster].includes(flags.givenCluster);
@@ -53,18 +53,18 @@ function isLeftOver({ flags, folder: { record } }: Facts, identity: Identity): b
 }
 
 /** Forces a new cluster whose id comes from `--cluster-id`. The raft-node's log shows whether that is done already. */
-function forceToExplicitId({ folder, drawn: randomIds }: Facts, identity: Identity): Step {
+function forceToExplicitId({ directory, drawn: randomIds }: Facts, identity: Identity): Step {
   const { clusterId, memberId } = identity;
   // If the flags stay and an older disk comes back, it is forced to the same cluster id again. A random lineage mark tells the two clusters apart.
   const mark = lineageMarkOf(new Map([[memberId, randomIds.directoryId]]));
-  const isPending = (folder.anchor?.clusterId ?? clusterId) !== clusterId;
-  const lineage = isPending ? { clusterId, mark, ancestors: [] } : lineageOf(folder.record, clusterId);
+  const isPending = (directory.anchor?.clusterId ?? clusterId) !== clusterId;
+  const lineage = isPending ? { clusterId, mark, ancestors: [] } : lineageOf(directory.record, clusterId);
   return { kind: "run", identity, lineage, data: "force", warnings: [] };
 }
 
 /** Stores a random id for the forced cluster. The former cluster doesn't become an ancestor: nobody has told its members to yield, so they may keep running. */
 function storeNewClusterId(
-  { flags, folder: { record }, heard: { voters }, drawn: randomIds }: Facts,
+  { flags, directory: { record }, heard: { voters }, drawn: randomIds }: Facts,
   identity: Identity,
 ): Step {
   const token = flags.givenCluster;

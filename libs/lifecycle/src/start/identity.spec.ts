@@ -37,10 +37,10 @@ describe("a raft-node with data, and no ids in its flags", () => {
   });
 
   it.each([undefined, IDENTITY])("takes its ids and its cluster from the log otherwise", (identity) => {
-    const folder = { anchor, record: { ...RUN, identity } };
-    expect(next(NODE_WITHOUT_IDS, folder)).toMatchObject(asks("log"));
+    const directory = { anchor, record: { ...RUN, identity } };
+    expect(next(NODE_WITHOUT_IDS, directory)).toMatchObject(asks("log"));
     const log = { ...anchor, cluster: "stored" };
-    expect(next(NODE_WITHOUT_IDS, folder, { log })).toMatchObject({ record: { identity: log } });
+    expect(next(NODE_WITHOUT_IDS, directory, { log })).toMatchObject({ record: { identity: log } });
   });
 
   it("does not open a corrupt log for that", () => {
@@ -51,9 +51,9 @@ describe("a raft-node with data, and no ids in its flags", () => {
 
   it("finishes an interrupted --force-new-cluster with the flag, and goes by the log without it", () => {
     const identity = { ...IDENTITY, forced: { clusterId: 20n, token: "c" }, cluster: "former" };
-    const folder = { anchor: { memberId: 1n, clusterId: 20n }, record: { ...RUN, identity } };
-    expect(next({ ...NODE_WITHOUT_IDS, forceNewCluster: true }, folder)).toMatchObject({ data: "force" });
-    expect(next(NODE_WITHOUT_IDS, folder)).toMatchObject(asks("log"));
+    const directory = { anchor: { memberId: 1n, clusterId: 20n }, record: { ...RUN, identity } };
+    expect(next({ ...NODE_WITHOUT_IDS, forceNewCluster: true }, directory)).toMatchObject({ data: "force" });
+    expect(next(NODE_WITHOUT_IDS, directory)).toMatchObject(asks("log"));
   });
 
   it("corrects a name of the cluster that it could not check", () => {

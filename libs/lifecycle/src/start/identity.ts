@@ -3,7 +3,7 @@ import { admittedIdOf, type Identity } from "../record";
 import { ask, write, type Step } from "../step";
 
 /** Returns the member's identity from its record. Ids in the flags of a raft-node count instead, and are checked when its data are opened. Only an id that the leader has granted overrides the flag. */
-export function identityOf({ flags, folder: { record } }: Facts): Identity | undefined {
+export function identityOf({ flags, directory: { record } }: Facts): Identity | undefined {
   const { givenIds: explicitIds, name, cluster } = flags;
   if (explicitIds === undefined) return record.identity;
   const fromFlags = { ...explicitIds, name, cluster, hasRun: true, peers: [] };
@@ -17,9 +17,9 @@ export function identityOf({ flags, folder: { record } }: Facts): Identity | und
  * after a run with `--member-id`. If the log can't be read, the ids come from the anchor file.
  */
 export function adoptIdsOfData(input: Facts): Step | undefined {
-  const { flags, folder } = input;
+  const { flags, directory } = input;
   const { log } = input.heard;
-  const { anchor, record, contents, corruption } = folder;
+  const { anchor, record, contents, corruption } = directory;
   const anchorIds = anchor && { ...anchor, cluster: flags.cluster };
   if (!flags.isSeparateNode || flags.givenIds !== undefined || isInRecord(anchorIds, input)) return undefined;
   if (log === undefined && contents === "member" && corruption?.part !== "log") return ask({ about: "log" });
@@ -35,9 +35,9 @@ export function adoptIdsOfData(input: Facts): Step | undefined {
 
 function isInRecord(
   ids: Pick<Identity, "memberId" | "clusterId" | "cluster"> | undefined,
-  { flags, folder }: Facts,
+  { flags, directory }: Facts,
 ): boolean {
-  const { identity } = folder.record;
+  const { identity } = directory.record;
   if (identity === undefined || identity.memberId !== ids?.memberId) return false;
   // `--force-new-cluster` changes the log before the identity, and a start with that flag finishes its work.
   if (flags.forceNewCluster) return [identity.clusterId, identity.forced?.clusterId].includes(ids.clusterId);

@@ -12,32 +12,32 @@ import {
 
 describe("a start on the data of etcd", () => {
   const etcd = { memberId: 4n, clusterId: 8n, cluster: "e", peers: ["http://m2"] };
-  const folder = { ...UNUSED, etcd };
+  const directory = { ...UNUSED, etcd };
   const on = (cluster: string) => ({
     network: { cluster, brokerCluster: cluster, ancestors: [], peers: etcd.peers },
   });
   const identity = { ...etcd, name: "m1", origin: "joined", hasRun: false };
 
   it("connects to etcd's peers, and takes over under etcd's ids", () => {
-    expect(next({}, folder, {}, OFFLINE)).toEqual({ kind: "connect", ...on("e") });
-    expect(next({}, folder, {}, on("e"))).toEqual({
+    expect(next({}, directory, {}, OFFLINE)).toEqual({ kind: "connect", ...on("e") });
+    expect(next({}, directory, {}, on("e"))).toEqual({
       kind: "take-over",
       identity,
       gaveUpPreferredName: false,
     });
-    expect(next({}, folder, {}, { takeover: { kind: "done" } })).toMatchObject(joinsAs(4n));
+    expect(next({}, directory, {}, { takeover: { kind: "done" } })).toMatchObject(joinsAs(4n));
   });
 
   it("changes to the name that the others use", () => {
     const takeover = { kind: "renamed", cluster: "f", gaveUpPreferredName: true } as const;
-    expect(next({}, folder, {}, { takeover, ...on("f") })).toMatchObject({
+    expect(next({}, directory, {}, { takeover, ...on("f") })).toMatchObject({
       identity: { cluster: "f" },
       gaveUpPreferredName: true,
     });
   });
 
   it("talks to nobody if it is forced", () => {
-    expect(next({ forceNewCluster: true, givenCluster: "c" }, folder, {}, OFFLINE)).toMatchObject({
+    expect(next({ forceNewCluster: true, givenCluster: "c" }, directory, {}, OFFLINE)).toMatchObject({
       identity: { ...identity, cluster: "c", forced: { clusterId: 21n, token: "c" } },
     });
   });

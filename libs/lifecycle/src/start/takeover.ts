@@ -1,12 +1,12 @@
 import { connectForTakeover } from "../brokers";
-import type { Facts, Folder } from "../facts";
+import type { Facts, DiskState } from "../facts";
 import { firstRun } from "../join";
 import { hasSuccessorAtPeers } from "../observations";
 import type { Identity } from "../record";
 import { ask, write, type Step } from "../step";
 
 /** Decides for the first start on data that etcd has left. The member's ids come from those data. */
-export function decideTakeover(input: Facts, etcd: NonNullable<Folder["etcd"]>): Step {
+export function decideTakeover(input: Facts, etcd: NonNullable<DiskState["etcd"]>): Step {
   const { flags, takeover, drawn: randomIds } = input;
   const { memberId, clusterId } = etcd;
   // The takeover has left this member without data, so it gets them from the leader.
@@ -30,7 +30,7 @@ export function decideTakeover(input: Facts, etcd: NonNullable<Folder["etcd"]>):
  * that, and only a person may end one of the two clusters.
  */
 export function protectRestoredData(input: Facts): Step | undefined {
-  const { record } = input.folder;
+  const { record } = input.directory;
   const { identity, etcdRestore } = record;
   if (identity === undefined || etcdRestore.revivedClusterId === identity.clusterId) return undefined;
   const isRevived = hasSuccessorAtPeers(input, identity);

@@ -29,7 +29,7 @@ const SOURCE_WAIT_MS = 3000;
 export function decideWithData(input: Facts): Step {
   const identity = identityOf(input);
   if (identity === undefined) return refuse({ kind: "log-lost", memberId: undefined });
-  const retirement = retirementIn(input.folder.record, identity.clusterId);
+  const retirement = retirementIn(input.directory.record, identity.clusterId);
   return (
     force(input, identity) ??
     refuseOtherClusterName(input, identity) ??
@@ -41,7 +41,7 @@ export function decideWithData(input: Facts): Step {
     meetSuccessorAtStart(input, identity) ??
     healUnfitData(input, identity) ??
     confirmMembership(input, identity) ??
-    (input.folder.contents === "member" ? runWithData(input, identity) : replaceLostData(input, identity))
+    (input.directory.contents === "member" ? runWithData(input, identity) : replaceLostData(input, identity))
   );
 }
 
@@ -68,7 +68,7 @@ function writeMove(input: Facts, identity: Identity): Step | undefined {
 
 /** A member that has followed a recovery with its data asks the new leader to list it under its own id. */
 function confirmMembership(input: Facts, identity: Identity): Step | undefined {
-  const { record } = input.folder;
+  const { record } = input.directory;
   if (record.recovery.state !== "following") return undefined;
   const connection = connectAs(input, identity);
   if (connection !== undefined) return connection;
@@ -101,7 +101,7 @@ function replaceLostData(input: Facts, identity: Identity): Step {
 }
 
 function runWithData(input: Facts, identity: Identity): Step {
-  const { flags, folder } = input;
+  const { flags, directory } = input;
   const { cluster, clusterId } = identity;
   const abandonedUrls = leftUrls(input, identity);
   const warnings: Note[] = [];
@@ -110,7 +110,7 @@ function runWithData(input: Facts, identity: Identity): Step {
   if ((flags.givenCluster ?? cluster) !== cluster)
     warnings.push({ kind: "token-ignored", cluster, hasMoved: abandonedUrls.length > 0 });
   const forced = flags.forceNewCluster ? { clusterId, token: flags.givenCluster } : undefined;
-  const lineage = lineageOf(folder.record, clusterId);
+  const lineage = lineageOf(directory.record, clusterId);
   return (
     connectAs(input, identity) ?? {
       kind: "run",

@@ -8,7 +8,7 @@ import { refuse, type Step } from "../step";
 /** Decides for a directory in which no member has run. */
 export function decideWithoutData(input: Facts): Step {
   const { givenIds: explicitIds, whenEmpty, autoHeal } = input.flags;
-  const { identity, agreement } = input.folder.record;
+  const { identity, agreement } = input.directory.record;
   const flagConflict = findFlagConflict(input);
   if (flagConflict !== undefined) return refuse(flagConflict);
   const searchStep = findCluster(input);
@@ -23,7 +23,7 @@ export function decideWithoutData(input: Facts): Step {
 }
 
 /** Whether this directory has never belonged to a member of a cluster. It may have requested admission. */
-function wasNeverMember({ folder: { hasQuarantined, record } }: Facts): boolean {
+function wasNeverMember({ directory: { hasQuarantined, record } }: Facts): boolean {
   return (
     hasQuarantined !== true && record.addresses.rejoin === undefined && record.membership.state !== "admitted"
   );
@@ -31,9 +31,9 @@ function wasNeverMember({ folder: { hasQuarantined, record } }: Facts): boolean 
 
 /** Finds flags that don't fit an empty directory. */
 function findFlagConflict(input: Facts): RefusalReason | undefined {
-  const { flags, folder } = input;
+  const { flags, directory } = input;
   const { givenIds: explicitIds, whenEmpty } = flags;
-  const { identity, directoryId } = folder.record;
+  const { identity, directoryId } = directory.record;
   const isJoining = needsNewId(input);
   if (flags.forceNewCluster && !isJoining && (explicitIds !== undefined || whenEmpty === "found"))
     return { kind: "force-needs-data" };
@@ -41,7 +41,7 @@ function findFlagConflict(input: Facts): RefusalReason | undefined {
   const mayHaveOtherFiles = flags.isSeparateNode
     ? hasLeftFormerId(input)
     : isJoining || whenEmpty === "found";
-  if (folder.contents === "other-files" && !mayHaveOtherFiles) return { kind: "other-files" };
+  if (directory.contents === "other-files" && !mayHaveOtherFiles) return { kind: "other-files" };
   // An initial member's id depends on the token, and the other initial members may know it already.
   if (explicitIds === undefined && identity?.origin === "founder" && identity.cluster !== flags.cluster)
     return { kind: "other-cluster-name", stored: identity.cluster };

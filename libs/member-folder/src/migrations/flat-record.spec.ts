@@ -7,7 +7,7 @@ import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { jsonWithIds, SlottedAnchor } from "@quorate/storage";
 import { readMemberRecord } from "../member-record";
 import { AnchorFile } from "../node/anchor-file";
-import { readNodeFolder } from "../node-folder";
+import { readNodeDirectory } from "../node-folder";
 import { migrateRecord, readRecord, writeRecord } from "../record/record-file";
 import { FLAT_RECORD, recordOfOldFiles, type FlatRecord } from "./flat-record";
 
@@ -286,10 +286,10 @@ describe("a failover order", () => {
   it("is unfinished work in a directory, until the record is written without it", () => {
     writeFileSync(join(dir, "lifecycle.json"), JSON.stringify(file));
     expect(readRecord(dir).recovery).toEqual(applying(replaced));
-    expect(readNodeFolder(dir).unfinished).toBe("recovery-in-place");
+    expect(readNodeDirectory(dir).unfinished).toBe("recovery-in-place");
     writeRecord(dir, { ...readRecord(dir), recovery: NONE });
     expect(storedFile()).not.toHaveProperty("failoverOrder");
-    expect(readNodeFolder(dir).unfinished).toBeUndefined();
+    expect(readNodeDirectory(dir).unfinished).toBeUndefined();
   });
 
   it("replaces the cluster in the anchor file if the record names none", () => {

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ACTIVE_RECORD, NO_RECORD } from "@quorate/lifecycle";
-import { readNodeFolder } from "../node-folder";
+import { readNodeDirectory } from "../node-folder";
 import { writeRecord } from "../record/record-file";
 import { placeStagedData } from "./first-data";
 
@@ -21,9 +21,9 @@ it.each([0, 1, 2, 3])(
     for (const name of ["raft", "state"]) mkdirSync(join(whole, name));
     for (const name of NAMES.slice(0, moved)) renameSync(join(whole, name), join(dir, name));
 
-    expect(readNodeFolder(dir).unfinished).toBe("initial-backup");
+    expect(readNodeDirectory(dir).unfinished).toBe("initial-backup");
     placeStagedData(dir);
-    expect(readNodeFolder(dir)).toMatchObject({ unfinished: undefined, contents: "member" });
+    expect(readNodeDirectory(dir)).toMatchObject({ unfinished: undefined, contents: "member" });
     expect(readdirSync(dir)).toEqual(NAMES);
   },
 );

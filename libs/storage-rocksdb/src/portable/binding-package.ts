@@ -17,7 +17,7 @@ export const BINDING = {
 const FETCH_MS = 10 * 60_000;
 
 /** Returns the directory of an installed npm package. */
-export function packageFolder(name: string): string | undefined {
+export function packageDirectory(name: string): string | undefined {
   try {
     return dirname(createRequire(__filename).resolve(`${name}/package.json`));
   } catch {
@@ -26,12 +26,12 @@ export function packageFolder(name: string): string | undefined {
 }
 
 /** Returns a directory in the user's cache, and makes it if need be. */
-export function cacheFolder(name: string): string {
+export function cacheDirectory(name: string): string {
   try {
     const cache = process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache");
-    const folder = resolve(cache, "quorate/rocksdb", `${BINDING.version}-${name}`);
-    mkdirSync(folder, { recursive: true });
-    return folder;
+    const directory = resolve(cache, "quorate/rocksdb", `${BINDING.version}-${name}`);
+    mkdirSync(directory, { recursive: true });
+    return directory;
   } catch (cause) {
     throw cacheError(cause);
   }
@@ -50,11 +50,11 @@ export function cacheError(cause: unknown): Error {
  * its prebuilt file doesn't run. npm then leaves the package out, since it is optional.
  */
 export function fetchedBinding(): string {
-  const folder = join(cacheFolder("sources"), "package");
-  if (existsSync(folder)) return folder;
+  const directory = join(cacheDirectory("sources"), "package");
+  if (existsSync(directory)) return directory;
   const packageSpec = `${BINDING.name}@${BINDING.version}`;
   process.stderr.write(`Fetching the npm package ${packageSpec}, once.\n`);
-  const workDirectory = mkdtempSync(`${folder}-`);
+  const workDirectory = mkdtempSync(`${directory}-`);
   const run = (program: string, ...args: string[]): void => {
     // It runs in the user's project, whose .npmrc may name a registry.
     const { status, error } = spawnSync(program, args, { stdio: ["ignore", "ignore", 2], timeout: FETCH_MS });
@@ -66,11 +66,11 @@ export function fetchedBinding(): string {
     if (`sha512-${hash("sha512", readFileSync(file), "base64")}` !== BINDING.integrity)
       throw new Error(`the registry's ${packageSpec} has a wrong checksum`);
     run("tar", "-xzf", file, "--no-same-owner", "-C", workDirectory);
-    renameSync(join(workDirectory, "package"), folder);
+    renameSync(join(workDirectory, "package"), directory);
   } catch (error) {
-    if (!existsSync(folder)) throw error; // otherwise another process was faster
+    if (!existsSync(directory)) throw error; // otherwise another process was faster
   } finally {
     rmSync(workDirectory, { recursive: true, force: true });
   }
-  return folder;
+  return directory;
 }

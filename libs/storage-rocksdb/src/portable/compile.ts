@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { BINDING, cacheError, cacheFolder, fetchedBinding, packageFolder } from "./binding-package";
+import { BINDING, cacheError, cacheDirectory, fetchedBinding, packageDirectory } from "./binding-package";
 import { type Architecture, makefile, recipeName } from "./makefile";
 
 /** How long the compilation takes on one core of a Xeon at 2 GHz. */
@@ -26,18 +26,18 @@ export interface CrossTools {
  * @throws {Error} It can't be compiled.
  */
 export function compiledEngine(architecture: Architecture, cross?: CrossTools): string {
-  const folder = cacheFolder(recipeName(architecture, systemRelease()));
-  const engine = join(folder, "engine.node");
+  const directory = cacheDirectory(recipeName(architecture, systemRelease()));
+  const engine = join(directory, "engine.node");
   if (existsSync(engine)) return engine;
   try {
-    prepareFolder(folder, architecture, cross);
+    prepareDirectory(directory, architecture, cross);
   } catch (error) {
     throw ["EACCES", "EROFS"].includes((error as NodeJS.ErrnoException).code ?? "")
       ? cacheError(error)
       : error;
   }
   const succeeds = (program: string, ...args: string[]): boolean =>
-    spawnSync(program, args, { cwd: folder, stdio: ["ignore", 2, 2] }).status === 0;
+    spawnSync(program, args, { cwd: directory, stdio: ["ignore", 2, 2] }).status === 0;
   const make = ["make", "--silent", ...(cross === undefined ? [] : [`CXX=${cross.compiler}`])];
   if (!succeeds(...EXIT_WITH_PARENT, ...make, "tools"))
     throw new Error(`RocksDB must be compiled for this processor. ${REQUIRED_TOOLS_TEXT}`);
@@ -46,7 +46,7 @@ export function compiledEngine(architecture: Architecture, cross?: CrossTools): 
     Math.min(availableParallelism(), Math.floor(process.availableMemory() / COMPILER_BYTES)),
   );
   process.stderr.write(
-    `Compiling RocksDB for ${architecture === "x64" ? "x86-64-v2" : architecture}, once, in ${folder}.\n` +
+    `Compiling RocksDB for ${architecture === "x64" ? "x86-64-v2" : architecture}, once, in ${directory}.\n` +
       `All parts take about ${Math.ceil(COMPILE_MINUTES / jobs)} min on a server, and several times as long on a small board. ` +
       "If you stop it, the next start goes on from there.\n",
   );
@@ -55,31 +55,31 @@ export function compiledEngine(architecture: Architecture, cross?: CrossTools): 
     process.stderr.write("Waiting for another process that compiles it.\n");
   if (!succeeds(...EXIT_WITH_PARENT, "flock", "--no-fork", "lock", ...make, `--jobs=${jobs}`))
     throw new Error(
-      `RocksDB's compilation in ${folder} failed, for the reason above. The next start goes on from there`,
+      `RocksDB's compilation in ${directory} failed, for the reason above. The next start goes on from there`,
     );
   return engine;
 }
 
-function prepareFolder(folder: string, architecture: Architecture, cross: CrossTools | undefined): void {
-  const binding = packageFolder(BINDING.name) ?? fetchedBinding();
+function prepareDirectory(directory: string, architecture: Architecture, cross: CrossTools | undefined): void {
+  const binding = packageDirectory(BINDING.name) ?? fetchedBinding();
   const links = {
     binding,
-    "napi-macros": packageFolder("napi-macros"),
-    "node-api-headers": packageFolder("node-api-headers"),
+    "napi-macros": packageDirectory("napi-macros"),
+    "node-api-headers": packageDirectory("node-api-headers"),
     zstd: cross?.zstd,
   };
   // Another process may be compiling here, so each file is replaced in one step.
-  const temporaryPath = join(folder, `new-${crypto.randomUUID()}`);
+  const temporaryPath = join(directory, `new-${crypto.randomUUID()}`);
   for (const [name, target] of Object.entries(links)) {
     if (target === undefined) continue;
     symlinkSync(target, temporaryPath);
-    renameSync(temporaryPath, join(folder, name));
+    renameSync(temporaryPath, join(directory, name));
   }
   writeFileSync(
     temporaryPath,
     makefile(architecture, readFileSync(join(binding, "deps/rocksdb/rocksdb.gyp"), "utf8")),
   );
-  renameSync(temporaryPath, join(folder, "Makefile"));
+  renameSync(temporaryPath, join(directory, "Makefile"));
 }
 
 /** Returns the name and version of the distribution, which are part of the cache key. A home directory or a CI cache may be shared with an older system. */

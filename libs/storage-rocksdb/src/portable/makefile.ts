@@ -66,7 +66,7 @@ export function makefile(architecture: Architecture, gyp: string): string {
 FLAGS = -std=c++20 -O2 -w -fPIC -pthread -fvisibility=hidden -ffunction-sections -fdata-sections -fno-builtin-memcmp
 FLAGS += ${PROCESSOR_FLAGS[architecture]} -include cstdint
 FLAGS += ${DEFINES.map((name) => `-D${name}`).join(" ")}
-FLAGS += ${INCLUDES.map((folder) => `-I${folder}`).join(" ")} -idirafter zstd -Lzstd
+FLAGS += ${INCLUDES.map((directory) => `-I${directory}`).join(" ")} -idirafter zstd -Lzstd
 LINK = -shared -s -Wl,--gc-sections,--exclude-libs,ALL,--wrap=stderr,-z,relro,-z,now,-z,nodelete
 COMPILE = $(CXX) $(FLAGS) -c -x c++ -
 OUTPUT = -o $@.new && sync $@.new && mv $@.new $@

@@ -1,5 +1,5 @@
 import { dirname, join } from "node:path";
-import { findNatsServer, findProgram, pathFolders } from "@quorate/programs";
+import { findNatsServer, findProgram, pathDirectories } from "@quorate/programs";
 import { TestClusterError } from "../cluster/errors";
 
 /**
@@ -7,11 +7,11 @@ import { TestClusterError } from "../cluster/errors";
  *
  * @throws {TestClusterError} It isn't installed.
  */
-export function findQuorate(folder = process.cwd(), path = process.env["PATH"] ?? ""): string {
+export function findQuorate(directory = process.cwd(), path = process.env["PATH"] ?? ""): string {
   // A bundle that is an ES module doesn't know its directory.
-  const projects = [folder, ...(typeof __dirname === "string" ? [__dirname] : [])].flatMap(withParents);
-  const folders = projects.map((project) => join(project, "node_modules/.bin"));
-  const program = findProgram("quorate", [...folders, ...pathFolders(path)]);
+  const projects = [directory, ...(typeof __dirname === "string" ? [__dirname] : [])].flatMap(withParents);
+  const directories = projects.map((project) => join(project, "node_modules/.bin"));
+  const program = findProgram("quorate", [...directories, ...pathDirectories(path)]);
   if (program !== undefined) return program;
   throw new TestClusterError(
     "start",
@@ -35,7 +35,7 @@ export function findBroker(quorate: string): string {
   );
 }
 
-function withParents(folder: string): string[] {
-  const parent = dirname(folder);
-  return parent === folder ? [folder] : [folder, ...withParents(parent)];
+function withParents(directory: string): string[] {
+  const parent = dirname(directory);
+  return parent === directory ? [directory] : [directory, ...withParents(parent)];
 }

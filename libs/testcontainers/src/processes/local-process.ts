@@ -24,11 +24,11 @@ export class LocalProcess implements ControlledProcess {
     readonly kind: ControlledProcess["kind"],
     readonly url: string,
     command: readonly string[],
-    { name, env, folder }: LocalProcessOptions,
+    { name, env, folder: directory }: LocalProcessOptions,
   ) {
     this.member = name;
-    this.#logFile = join(folder, `${name}-${kind}.log`);
-    const guard = { signal: "KILL", folder } as const;
+    this.#logFile = join(directory, `${name}-${kind}.log`);
+    const guard = { signal: "KILL", directory } as const;
     this.#process = new SupervisedProcess({
       launch: () => ({ command, env, output: this.#logFile, guard, isBackground: true }),
     });

@@ -89,23 +89,23 @@ describe("startTestCluster", () => {
   });
 
   it("leaves no process and no file when the tests are killed, even of a paused member", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-killed-"));
+    const directory = mkdtempSync(join(tmpdir(), "quorate-killed-"));
     const program = `
       const { startTestCluster } = require("@quorate/testcontainers/local");
       startTestCluster().then((store) => store.pause()).then(console.log);`;
     const tests = spawn(process.execPath, ["-e", program], {
-      env: { ...process.env, TMPDIR: folder },
+      env: { ...process.env, TMPDIR: directory },
       stdio: ["ignore", "pipe", "inherit"],
     });
     await once(tests.stdout, "data");
-    const left = (): string => spawnSync("pgrep", ["-f", folder], { encoding: "utf8" }).stdout;
+    const left = (): string => spawnSync("pgrep", ["-f", directory], { encoding: "utf8" }).stdout;
     expect(left()).not.toBe("");
 
     tests.kill("SIGKILL");
 
     await until("everything to end", WITHIN_MS, async () =>
-      left() === "" && readdirSync(folder).length === 0 ? true : undefined,
+      left() === "" && readdirSync(directory).length === 0 ? true : undefined,
     );
-    rmdirSync(folder);
+    rmdirSync(directory);
   });
 });

@@ -64,17 +64,17 @@ async function start(
   const natsServer = findBroker(program);
   const names = memberNames(count);
   const reservedPorts = new PortReservations();
-  const folder = mkdtempSync(join(tmpdir(), "quorate-test-"));
-  const target = services && { QUORATE_TARGET: join(folder, "backups") };
+  const directory = mkdtempSync(join(tmpdir(), "quorate-test-"));
+  const target = services && { QUORATE_TARGET: join(directory, "backups") };
   const env = { ...withoutClusterVariables(process.env), ...target, ...options.environment };
   let processes: readonly LocalProcess[] = [];
   const cleanUp = async (): Promise<void> => {
     await Promise.all(processes.map((each) => each.kill()));
-    await rm(folder, { recursive: true, force: true });
+    await rm(directory, { recursive: true, force: true });
     reservedPorts[Symbol.dispose]();
   };
   try {
-    processes = await planProcesses({ names, cluster, program, natsServer, env, folder, services }, reservedPorts);
+    processes = await planProcesses({ names, cluster, program, natsServer, env, folder: directory, services }, reservedPorts);
     await Promise.all(processes.map((each) => each.start()));
     await untilStarted(processes);
     const members = names.map(
@@ -109,7 +109,7 @@ interface ClusterPlan {
 }
 
 async function planProcesses(plan: ClusterPlan, reservedPorts: PortReservations): Promise<LocalProcess[]> {
-  const { cluster, program, env, folder, services } = plan;
+  const { cluster, program, env, folder: directory, services } = plan;
   const freeUrl = async (scheme = "http"): Promise<string> =>
     `${scheme}://${HOST}:${(await reservedPorts.reserve(1))[0]!}`;
   const peerUrls = new Map<string, string>();
@@ -118,9 +118,9 @@ async function planProcesses(plan: ClusterPlan, reservedPorts: PortReservations)
   for (const [name, peerUrl] of peerUrls) {
     const natsUrl = await freeUrl("nats");
     const advertisedClientUrl = await freeUrl();
-    const shared = { name, cluster, peerUrls, natsUrl, advertisedClientUrl, dataDir: join(folder, name) };
-    const processOptions = { name, env, folder };
-    const config = join(folder, `${name}-broker.conf`);
+    const shared = { name, cluster, peerUrls, natsUrl, advertisedClientUrl, dataDir: join(directory, name) };
+    const processOptions = { name, env, folder: directory };
+    const config = join(directory, `${name}-broker.conf`);
     writeFileSync(config, openBrokerConfig(shared, natsUrl, peerUrl));
     processes.push(new LocalProcess("broker", natsUrl, [plan.natsServer, "-c", config], processOptions));
     for (const kind of services === undefined ? (["member"] as const) : servicesOf(name, services)) {

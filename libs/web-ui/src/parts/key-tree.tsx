@@ -4,7 +4,7 @@ import { readUsage } from "../gateway/cluster";
 import { polled, useLive } from "../loading";
 import { adjustTo, usePlace } from "../place";
 import { keyRange } from "../values/key-ranges";
-import { linkTo, openFolders, pageStarts, placeOfKey, toggled, type Place } from "../values/place-text";
+import { linkTo, expandedDirectories, pageStarts, placeOfKey, toggled, type Place } from "../values/place-text";
 import { Pager } from "./controls";
 import { Loaded } from "./loaded";
 
@@ -70,7 +70,7 @@ function TreeNode({
         </a>
       </li>
     );
-  const expandedPrefixes = openFolders(route);
+  const expandedPrefixes = expandedDirectories(route);
   return (
     <li>
       <button

@@ -1,5 +1,5 @@
 import * as fc from "fast-check";
-import { linkTo, openFolders, pageStarts, parsePlace, withPageStarts, type Place } from "./place-text";
+import { linkTo, expandedDirectories, pageStarts, parsePlace, withPageStarts, type Place } from "./place-text";
 
 describe("the address of a place", () => {
   it("gives back every field", async () => {
@@ -40,7 +40,7 @@ describe("the address of a place", () => {
   });
 
   it("opens the directories around a key, until the user closes them", () => {
-    expect(openFolders(parsePlace("#keys?key=/a/b/c"))).toEqual(["/a/", "/a/b/"]);
-    expect(openFolders(parsePlace("#keys?key=/a/b/c&open="))).toEqual([]);
+    expect(expandedDirectories(parsePlace("#keys?key=/a/b/c"))).toEqual(["/a/", "/a/b/"]);
+    expect(expandedDirectories(parsePlace("#keys?key=/a/b/c&open="))).toEqual([]);
   });
 });

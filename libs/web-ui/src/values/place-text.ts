@@ -121,13 +121,13 @@ export function withPageStarts(route: Place, list: string, starts: readonly stri
   return { ...route, page: page.length === 0 ? undefined : page };
 }
 
-export function openFolders({ open, key = "" }: Place): readonly string[] {
+export function expandedDirectories({ open, key = "" }: Place): readonly string[] {
   return open ?? [...key.matchAll(/(?!^)\//g)].map(({ index }) => key.slice(0, index + 1));
 }
 
 /** Returns the route that opens a key beside the list that `route` shows. */
 export function placeOfKey(route: Place, key: string | undefined): Place {
-  return { view: "keys", prefix: route.prefix, open: openFolders(route), page: route.page, key };
+  return { view: "keys", prefix: route.prefix, open: expandedDirectories(route), page: route.page, key };
 }
 
 export function toggled(list: readonly string[], item: string): string[] {

@@ -7,19 +7,19 @@ import { SILENT_LOGGER } from "@quorate/telemetry";
 import { ApplicationWatch } from "./application-watch";
 
 describe("ApplicationWatch", () => {
-  let folder: string;
+  let directory: string;
   let watch: ApplicationWatch;
-  const path = (name: string): string => join(folder, `client-${name}.nkey`);
+  const path = (name: string): string => join(directory, `client-${name}.nkey`);
 
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "applications-"));
+    directory = mkdtempSync(join(tmpdir(), "applications-"));
     for (const name of ["a", "b"]) writeNewCredentials(path(name));
-    listApplications(folder, ["client-a", "client-b"], []);
-    watch = new ApplicationWatch(folder, SILENT_LOGGER);
+    listApplications(directory, ["client-a", "client-b"], []);
+    watch = new ApplicationWatch(directory, SILENT_LOGGER);
   });
   afterEach(() => {
     jest.restoreAllMocks();
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
 
   /** Returns whom the broker was told to admit, if it was told anything. */
@@ -35,21 +35,21 @@ describe("ApplicationWatch", () => {
   });
 
   it("keeps a removal while the list is missing, and applies other changes", async () => {
-    listApplications(folder, ["client-a"], []);
+    listApplications(directory, ["client-a"], []);
     const warn = jest.spyOn(SILENT_LOGGER, "warn");
-    watch = new ApplicationWatch(folder, SILENT_LOGGER);
-    rmSync(join(folder, "applications.txt"));
+    watch = new ApplicationWatch(directory, SILENT_LOGGER);
+    rmSync(join(directory, "applications.txt"));
     expect([await check(), await check()]).toEqual([undefined, undefined]);
     rmSync(path("a"));
     expect([await check(), await check()]).toEqual([undefined, ""]);
-    listApplications(folder, ["client-b"], []);
+    listApplications(directory, ["client-b"], []);
     expect([await check(), await check()]).toEqual([undefined, "client-b"]);
     expect(warn.mock.calls).toEqual([[expect.stringContaining("stays in force"), expect.anything()]]);
   });
 
   it("doesn't start without a list", () => {
-    rmSync(join(folder, "applications.txt"));
-    expect(() => new ApplicationWatch(folder, SILENT_LOGGER)).toThrow("has no applications.txt");
+    rmSync(join(directory, "applications.txt"));
+    expect(() => new ApplicationWatch(directory, SILENT_LOGGER)).toThrow("has no applications.txt");
   });
 
   it("keeps the applications while a file is invalid", async () => {
@@ -76,7 +76,7 @@ describe("ApplicationWatch", () => {
   it("admits nobody once the last secret is deleted, but doesn't start that way", async () => {
     for (const name of ["a", "b"]) rmSync(path(name));
     expect([await check(), await check()]).toEqual([undefined, ""]);
-    expect(() => new ApplicationWatch(folder, SILENT_LOGGER)).toThrow("has no secret");
+    expect(() => new ApplicationWatch(directory, SILENT_LOGGER)).toThrow("has no secret");
   });
 
   it("tries again if the broker's configuration could not be written", async () => {

@@ -28,7 +28,7 @@ export class ApplicationWatch {
 
   /** @throws {BrokerAccessError} The directory can't be used. */
   constructor(
-    private readonly folder: string,
+    private readonly directory: string,
     private readonly logger: Logger,
   ) {
     this.#logins = this.#readLogins({ mayBeEmpty: false });
@@ -47,7 +47,7 @@ export class ApplicationWatch {
   }
 
   async check(updateLogins: UpdateLogins): Promise<void> {
-    const fingerprint = await directoryFingerprint(this.folder).catch(messageOf);
+    const fingerprint = await directoryFingerprint(this.directory).catch(messageOf);
     // A directory that is still being copied would lock out the applications that it lacks so far.
     const isSettled = fingerprint === this.#lastCheckedFingerprint;
     this.#lastCheckedFingerprint = fingerprint;
@@ -88,12 +88,12 @@ export class ApplicationWatch {
         remedy: COPY_ALL_REMEDY,
       });
     };
-    const list = readSecretList(this.folder);
+    const list = readSecretList(this.directory);
     this.#list = list ?? this.#list;
-    const logins = applicationLogins(this.folder, warn, { ...options, list: this.#list });
+    const logins = applicationLogins(this.directory, warn, { ...options, list: this.#list });
     if (list === undefined && !this.#isListMissing)
       this.logger.warn(
-        `${this.folder} has no applications.txt: the last one stays in force, but this member can't restart`,
+        `${this.directory} has no applications.txt: the last one stays in force, but this member can't restart`,
         {
           remedy: COPY_ALL_REMEDY,
         },
@@ -104,10 +104,10 @@ export class ApplicationWatch {
 }
 
 /** Returns a text that changes when a file is added, deleted, written or given another mode. */
-async function directoryFingerprint(folder: string): Promise<string> {
+async function directoryFingerprint(directory: string): Promise<string> {
   const stamps: string[] = [];
-  for (const file of await readdir(folder)) {
-    const stats = await stat(join(folder, file)).catch(() => undefined);
+  for (const file of await readdir(directory)) {
+    const stats = await stat(join(directory, file)).catch(() => undefined);
     stamps.push(`${file}:${stats?.ino}:${stats?.size}:${stats?.ctimeMs}`);
   }
   return stamps.join();

@@ -251,7 +251,7 @@ async function createRoutes(
   const reason = reasonForRelay(options, known) ?? reasonInFiles(options);
   if (reason === undefined) return directRoutes(options, { advertised, others }, { logger });
   logger.info("this process connects the members' brokers, which costs more processor time", { reason });
-  const folder = join(settings.dataDir, "broker");
-  await mkdir(folder, { recursive: true, mode: 0o700 });
-  return relayedRoutes(options, { advertised, others, later: avoided, folder }, { logger, revoked });
+  const directory = join(settings.dataDir, "broker");
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  return relayedRoutes(options, { advertised, others, later: avoided, directory }, { logger, revoked });
 }

@@ -10,12 +10,12 @@ const DAY_MS = 86_400_000;
 
 // The certificate is for localhost and its addresses, signed by "authority", and valid for a hundred years.
 describe("checkCertificate", () => {
-  let folder: string;
+  let directory: string;
   let valid: PlannedCertificate;
 
   beforeAll(() => {
-    folder = mkdtempSync(join(tmpdir(), "quorate-check-"));
-    const key = join(folder, "server.key");
+    directory = mkdtempSync(join(tmpdir(), "quorate-check-"));
+    const key = join(directory, "server.key");
     copyFileSync(testKey("server"), key);
     chmodSync(key, 0o600);
     valid = {
@@ -25,7 +25,7 @@ describe("checkCertificate", () => {
     };
   });
 
-  afterAll(() => rmSync(folder, { recursive: true }));
+  afterAll(() => rmSync(directory, { recursive: true }));
 
   async function found(
     { files, ...changes }: Partial<PlannedCertificate>,
@@ -69,7 +69,7 @@ describe("checkCertificate", () => {
   });
 
   it("only warns if the clients' own certificates have another CA", async () => {
-    const other = selfSignedFiles(folder, { hosts: ["localhost"] });
+    const other = selfSignedFiles(directory, { hosts: ["localhost"] });
     expect(await found({ files: other, hosts: [], peerRoles: [] })).toMatch(
       /^warning .* not signed by a trusted CA[^\n]*$/,
     );

@@ -16,7 +16,7 @@ import { applicationUrls } from "../options/nats-access";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
 import type { PlannedPeers } from "./peers";
-import type { FolderOptions } from "../takeover/folder-facts";
+import type { MemberDirectoryOptions } from "../takeover/folder-facts";
 import { memberSettingsOf } from "../settings/service-options";
 
 /** An address that a process will listen on. */
@@ -76,7 +76,7 @@ export interface PlannedData {
   /** Only for `quorate member`. */
   readonly member: { readonly name: string; readonly cluster: string } | undefined;
   /** Only for `quorate member`: its `--data-dir`, in which `dir` may lie. */
-  readonly given?: FolderOptions;
+  readonly given?: MemberDirectoryOptions;
 }
 
 export function planOfMember(options: MemberOptions): CheckPlan {
@@ -92,7 +92,7 @@ export function planOfMember(options: MemberOptions): CheckPlan {
       nodeDir: settings.nodeDir,
       quotaBytes: storeOptionsOf(options).quotaBytes,
       member: { name, cluster: options.forceNewCluster ? cluster : (options.givenCluster ?? cluster) },
-      given: { ...options, folder: givenDirectory(options) },
+      given: { ...options, directory: givenDirectory(options) },
     },
     listens: [
       ...addresses("--listen-client-urls", listenClientUrls),

@@ -8,10 +8,10 @@ import { checkPeerFiles } from "./peers";
 import { checkCertificates, checkPrograms, withoutRepeats } from "./run-checks";
 import { checkWritable } from "./data-directory";
 import type { MemberOptions } from "../options/member-options";
-import type { EtcdFolder } from "../takeover/etcd-folder";
+import type { EtcdDirectory } from "../takeover/etcd-folder";
 import type { EtcdStore } from "../takeover/etcd-store";
 import { refusalsOf } from "../takeover/left-by-etcd";
-import { folderToTakeOver, FREE_BYTES_MIN, isEtcdRunning, readRunningEtcd } from "../takeover/prepare";
+import { directoryToTakeOver, FREE_BYTES_MIN, isEtcdRunning, readRunningEtcd } from "../takeover/prepare";
 import { HALF_MADE, judgePrepared, type PreparedVerdict } from "../takeover/prepared-record";
 
 /** The fixed part of a takeover's downtime: stopping, starting, the ballot and the election. With this and the next two figures, the estimate without a preparation is 1.2 to 2 times the restore of an etcd snapshot in tests/performance/RESULTS.md. That leaves a margin for slower machines. */
@@ -34,7 +34,7 @@ interface ConversionCost {
 /** Checks whether a member with these options could take over the etcd on this machine, and what that would cost. Changes nothing. Checks of the machine and the addresses are reported only if they fail. */
 export async function checkTakeover(options: MemberOptions): Promise<Finding[]> {
   const plan = planOfMember(options);
-  const { findings, isRunning } = await checkFolder(options);
+  const { findings, isRunning } = await checkDirectory(options);
   const certificates = [
     ...(await checkCertificates(plan)),
     ...(plan.peers === undefined ? [] : checkPeerFiles(plan.peers)),
@@ -51,12 +51,12 @@ export async function checkTakeover(options: MemberOptions): Promise<Finding[]> 
   ]);
 }
 
-async function checkFolder(options: MemberOptions): Promise<{ findings: Finding[]; isRunning: boolean }> {
+async function checkDirectory(options: MemberOptions): Promise<{ findings: Finding[]; isRunning: boolean }> {
   try {
-    const folder = folderToTakeOver(options);
+    const directory = directoryToTakeOver(options);
     const etcd = await readRunningEtcd(options, undefined);
     const isRunning = await isEtcdRunning(etcd.databasePath);
-    return { findings: etcdDataFindings(etcd, options, { folder, isRunning }), isRunning };
+    return { findings: etcdDataFindings(etcd, options, { directory, isRunning }), isRunning };
   } catch (error) {
     const isDenied = (error as NodeJS.ErrnoException).code === "EACCES";
     const remedy = isDenied ? "Run this as the user of etcd." : "See docs/tasks/coming-from-etcd.md.";
@@ -66,11 +66,11 @@ async function checkFolder(options: MemberOptions): Promise<{ findings: Finding[
 }
 
 function etcdDataFindings(
-  etcd: EtcdFolder,
+  etcd: EtcdDirectory,
   options: MemberOptions,
-  { folder, isRunning }: { readonly folder: string; readonly isRunning: boolean },
+  { directory, isRunning }: { readonly directory: string; readonly isRunning: boolean },
 ): Finding[] {
-  const verdict = judgePrepared(folder, etcd);
+  const verdict = judgePrepared(directory, etcd);
   const copied = verdict.kind === "usable" ? verdict.record.progress.revision : 0;
   const { revision, all, rest: remaining } = etcd.withStore((store) => {
     const total = estimateCost(store);
@@ -95,8 +95,8 @@ function etcdDataFindings(
         remedy: remedy.replace("Start etcd again", "Run etcd") || "Use a later Quorate.",
       });
     }),
-    ...checkWritable(folder),
-    diskSpaceFinding(folder, remaining.bytes),
+    ...checkWritable(directory),
+    diskSpaceFinding(directory, remaining.bytes),
     ...quotaFindings(all.bytes, storeOptionsOf(options).quotaBytes),
     preparedFinding(verdict, revision),
     ok(
@@ -123,8 +123,8 @@ function estimateCost({ reader: { meta }, history, revision }: EtcdStore): Conve
   return { bytes, seconds: bytes / BYTES_PER_SECOND + allRows / ROWS_PER_SECOND };
 }
 
-function diskSpaceFinding(folder: string, bytes: number): Finding {
-  const { freeBytes } = fileSystemOf(folder);
+function diskSpaceFinding(directory: string, bytes: number): Finding {
+  const { freeBytes } = fileSystemOf(directory);
   const needed = DISK_SPACE_FACTOR * bytes + FREE_BYTES_MIN;
   const text = `up to ${mebibytes(needed)} more are needed, and ${mebibytes(freeBytes)} are free`;
   if (freeBytes >= needed) return ok("room", text);

@@ -6,16 +6,16 @@ import type { PlannedData } from "./check-plan";
 import { checkDataDirectory } from "./data-directory";
 
 describe("checkDataDirectory", () => {
-  let folder: string;
+  let directory: string;
   let data: PlannedData;
 
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "quorate-check-"));
-    const dir = join(folder, "m1");
+    directory = mkdtempSync(join(tmpdir(), "quorate-check-"));
+    const dir = join(directory, "m1");
     data = { dir, nodeDir: join(dir, "member"), quotaBytes: 1, member: { name: "m1", cluster: "c" } };
   });
 
-  afterEach(() => rmSync(folder, { recursive: true }));
+  afterEach(() => rmSync(directory, { recursive: true }));
 
   function errors(): string {
     return checkDataDirectory(data)

@@ -2,7 +2,7 @@
 import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf, hasErrorCode } from "@quorate/base";
-import { FOLDER_CHANGE_TEXTS } from "@quorate/lifecycle";
+import { DIRECTORY_CHANGE_TEXTS } from "@quorate/lifecycle";
 import { explainFence, fenceOf, readMember, anchorOf } from "@quorate/member-folder";
 import {
   failure,
@@ -15,7 +15,7 @@ import {
   warning,
   type Finding,
 } from "@quorate/options";
-import { problemTextIn, verdictOn, type FolderOptions } from "../takeover/folder-facts";
+import { problemTextIn, verdictOn, type MemberDirectoryOptions } from "../takeover/folder-facts";
 import type { PlannedData } from "./check-plan";
 
 const SUBJECT = "data directory";
@@ -71,14 +71,14 @@ export function checkWritable(dir: string): Finding[] {
  *
  * @returns `undefined` if the next start goes on with the data of the last one.
  */
-function directoryChangeFindings(options: FolderOptions): Finding[] | undefined {
+function directoryChangeFindings(options: MemberDirectoryOptions): Finding[] | undefined {
   const remedy = "See docs/troubleshooting/members.md.";
   try {
     const verdict = verdictOn(options);
     if (verdict.kind === "refused")
-      return [failure(SUBJECT, { text: problemTextIn(options.folder, verdict.problem), remedy })];
+      return [failure(SUBJECT, { text: problemTextIn(options.directory, verdict.problem), remedy })];
     if (verdict.kind !== "outdated") return undefined;
-    const text = `in ${options.folder}, ${FOLDER_CHANGE_TEXTS[verdict.change]}, so the next start leaves the former data behind`;
+    const text = `in ${options.directory}, ${DIRECTORY_CHANGE_TEXTS[verdict.change]}, so the next start leaves the former data behind`;
     return [warning(SUBJECT, { text, remedy: "If that is not meant, put the former member/ back." })];
   } catch (error) {
     return [failure(SUBJECT, { text: messageOf(error), remedy })];

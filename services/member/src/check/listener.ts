@@ -34,8 +34,8 @@ function inodesOf(table: string, port: number): string[] {
 
 function hasAnySocket(pid: string, sockets: ReadonlySet<string>): boolean {
   try {
-    const folder = `/proc/${pid}/fd`;
-    return readdirSync(folder).some((fd) => sockets.has(tryReadLink(`${folder}/${fd}`)));
+    const directory = `/proc/${pid}/fd`;
+    return readdirSync(directory).some((fd) => sockets.has(tryReadLink(`${directory}/${fd}`)));
   } catch {
     return false; // the process has ended, or belongs to another user
   }

@@ -5,13 +5,13 @@ import { checkOpenFiles, checkBrokerProgram, checkEngine, checkNode, checkProces
 import { SHIPPED_VERSIONS } from "./versions";
 
 describe("checks of what a process runs on", () => {
-  let folder: string;
+  let directory: string;
 
-  beforeAll(() => (folder = mkdtempSync(join(tmpdir(), "quorate-check-"))));
-  afterAll(() => rmSync(folder, { recursive: true }));
+  beforeAll(() => (directory = mkdtempSync(join(tmpdir(), "quorate-check-"))));
+  afterAll(() => rmSync(directory, { recursive: true }));
 
   function file(content: string): string {
-    const path = join(folder, `${content.length}`);
+    const path = join(directory, `${content.length}`);
     writeFileSync(path, content);
     chmodSync(path, 0o700);
     return path;
@@ -28,7 +28,7 @@ describe("checks of what a process runs on", () => {
   });
 
   it("refuses a nats-server that is missing or broken", () => {
-    expect(checkBrokerProgram(join(folder, "none")).state).toBe("error");
+    expect(checkBrokerProgram(join(directory, "none")).state).toBe("error");
     expect(checkBrokerProgram(file("#!/bin/sh\nexit 3 # anything\n")).state).toBe("error");
   });
 

@@ -5,11 +5,11 @@ import { checkSyncLatency } from "./sync-latency";
 
 describe("checkSyncLatency", () => {
   it("measures before the directory exists, and leaves no files", () => {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-check-"));
-    expect(checkSyncLatency(join(folder, "data"), 50).text).toMatch(
+    const directory = mkdtempSync(join(tmpdir(), "quorate-check-"));
+    expect(checkSyncLatency(join(directory, "data"), 50).text).toMatch(
       /^\d+\.\d ms at the 99th percentile, .* of \d+ syncs/,
     );
-    expect(readdirSync(folder)).toEqual([]);
-    rmSync(folder, { recursive: true });
+    expect(readdirSync(directory)).toEqual([]);
+    rmSync(directory, { recursive: true });
   });
 });

@@ -41,11 +41,11 @@ export function writeBrokerConfig(
   plan: BrokerPlan & { readonly cluster?: string; readonly routes: RoutesPlan },
   { applications, anonymousPassword }: ApplicationAccess = {},
 ): string {
-  const folder = join(dataDir, "broker");
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  const directory = join(dataDir, "broker");
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
   const logins = LOGINS.map((login) => ({
     ...login,
-    publicKey: writeNewCredentials(join(folder, `${login.name}.nkey`)),
+    publicKey: writeNewCredentials(join(directory, `${login.name}.nkey`)),
   }));
   const users: BrokerUsers = {
     cluster: parseClusterName(plan.cluster ?? plan.routes.cluster),
@@ -53,7 +53,7 @@ export function writeBrokerConfig(
     allowsAnonymous: applications === undefined && anonymousPassword !== undefined,
     anonymousPassword,
   };
-  const path = join(folder, "nats-server.conf");
+  const path = join(directory, "nats-server.conf");
   writeFileSync(path, brokerConfig({ ...plan, users: brokerUsersText(users) }), { mode: 0o600 });
   return path;
 }

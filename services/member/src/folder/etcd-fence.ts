@@ -17,15 +17,15 @@ Delete this file only to go back to etcd on purpose, while Quorate is stopped.
 `;
 
 /** Keeps etcd from starting in the directory. `kubeadm upgrade` can put etcd back there. @throws The file can't be made. */
-export function fenceOffEtcd(folder: string): void {
-  const path = join(folder, FENCE_FILE);
+export function fenceOffEtcd(directory: string): void {
+  const path = join(directory, FENCE_FILE);
   if (existsSync(path)) return;
   // Only the name counts, so a text that a crash cuts short does no harm.
   writeFileSync(path, FENCE_TEXT, { mode: 0o600 });
-  syncDirectory(folder);
+  syncDirectory(directory);
 }
 
 /** Whether etcd is kept from starting here. It is false after a rollback to etcd, whose database is then current again. */
-export function isEtcdFencedOff(folder: string): boolean {
-  return existsSync(join(folder, FENCE_FILE));
+export function isEtcdFencedOff(directory: string): boolean {
+  return existsSync(join(directory, FENCE_FILE));
 }

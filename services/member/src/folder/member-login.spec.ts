@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { writeMember } from "@quorate/member-folder";
 import { writeBrokerConfig } from "./broker-files";
-import { defaultFolders, localCredentials, memberLogin } from "./member-login";
+import { defaultDirectories, localCredentials, memberLogin } from "./member-login";
 
 describe("the login of a member on this machine", () => {
   it("is found in its data directory", async () => {
@@ -39,7 +39,7 @@ describe("the login of a member on this machine", () => {
     const listing = jest.spyOn(fs, "readdirSync").mockImplementationOnce(() => {
       throw Object.assign(new Error("permission denied"), { code: "EACCES" });
     });
-    expect(defaultFolders()).toEqual(["/var/lib/quorate/member"]);
+    expect(defaultDirectories()).toEqual(["/var/lib/quorate/member"]);
     expect(listing).toHaveBeenCalledWith(".");
     listing.mockRestore();
   });

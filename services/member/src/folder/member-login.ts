@@ -21,19 +21,19 @@ const SERVICE_DATA_DIR = "/var/lib/quorate/member";
 /**
  * Finds the secret for a broker on this machine: in the data directories that members have by default, if this user may read them.
  *
- * @param folders The directories to look into.
+ * @param directories The directories to look into.
  */
 export function localCredentials(
   broker: Pick<MemberLogin, "natsUrl" | "cluster">,
   user: MemberUser,
-  folders: readonly string[] = defaultFolders(),
+  directories: readonly string[] = defaultDirectories(),
 ): string | undefined {
-  const logins = folders.map((folder) => memberLogin(folder, user));
+  const logins = directories.map((directory) => memberLogin(directory, user));
   return logins.find((login) => login?.natsUrl === broker.natsUrl && login.cluster === broker.cluster)
     ?.brokerCredentials;
 }
 
-export function defaultFolders(): string[] {
+export function defaultDirectories(): string[] {
   try {
     const names = readdirSync(".").filter((name) => name.endsWith(".quorate"));
     return [...names.map((name) => resolve(name)), SERVICE_DATA_DIR];
@@ -49,11 +49,11 @@ export function defaultFolders(): string[] {
  * @returns `undefined` if no member with a broker of its own has run there, or if this user may not read the files.
  */
 export function memberLogin(
-  folder: string,
+  directory: string,
   user: MemberUser = "admin",
   address: "public" | "inner" = "public",
 ): MemberLogin | undefined {
-  const dataDir = ownDirectoryIn(folder);
+  const dataDir = ownDirectoryIn(directory);
   try {
     const config = readFileSync(join(dataDir, "broker", "nats-server.conf"), "utf8");
     const proxyMatch = address === "public" ? /^# entrance: nats:\/\/(.*)$/m.exec(config) : null;

@@ -8,7 +8,7 @@ import {
   type QueryResponses,
   type Drawn,
   type Flags,
-  type Folder,
+  type DiskState,
   type MemberRecord,
   type Network,
   type QuarantinedPart,
@@ -24,7 +24,7 @@ import {
   changeRecord,
   hasBegun,
   hasInPlaceOrder,
-  readNodeFolder,
+  readNodeDirectory,
   formerNodeDirectories,
   freeFormerName,
   moveInto,
@@ -67,9 +67,9 @@ import { finishOrder, hasOrder, hasOrderSoon } from "../recovery/recovery-order"
 import { encodeRetiredCopy, RETIRED_COPY } from "../recovery/retired-copy";
 import { memberSettingsOf, nodeOptionsOf, type MemberSettings } from "../settings/service-options";
 import { StartProbes } from "../status/start-probes";
-import type { EtcdFolder } from "../takeover/etcd-folder";
-import { readEtcdFolder } from "../takeover/left-by-etcd";
-import { settleFolder, tryToMark } from "../takeover/settle-folder";
+import type { EtcdDirectory } from "../takeover/etcd-folder";
+import { readEtcdDirectory } from "../takeover/left-by-etcd";
+import { settleDirectory, tryToMark } from "../takeover/settle-folder";
 import { Takeover } from "../takeover/takeover";
 import { readTakeover } from "../takeover/takeover-record";
 import { flagsOf } from "./member-flags";
@@ -96,7 +96,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   #credentialsFileId: string | undefined;
   #natsPorts: NatsPorts | undefined;
   #callerListener: Callers | undefined;
-  #etcd: EtcdFolder | undefined;
+  #etcd: EtcdDirectory | undefined;
   /** A broker connection with the role `client`, for requests to the gateways of other members. */
   #client: Transport | undefined;
   /** The last measurement of this member's data, and the connection on which it is reported while they are retired. */
@@ -133,7 +133,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     return readMemberRecord(this.#root);
   }
 
-  override folder(): Folder {
+  override readDirectory(): DiskState {
     const { nodeDir, dataDir } = this.settings;
     const isSettled =
       this.#isSettled && (this.broker === undefined || this.#credentialsFileId === this.#readCredentialsFileId());
@@ -141,12 +141,12 @@ export class MemberHost extends NodeHost implements WatchedHost {
     if (hasOrder(this.#root)) unfinished = "recovery-by-restore";
     else if (!isSettled) unfinished = this.#firstWork();
     if (unfinished !== undefined) return { path: nodeDir, unfinished, contents: "empty", record: NO_RECORD };
-    const folder = { ...readNodeFolder(nodeDir), record: this.record() };
-    if (this.#etcd === undefined || this.#hasOwnData()) return folder;
+    const directory = { ...readNodeDirectory(nodeDir), record: this.record() };
+    if (this.#etcd === undefined || this.#hasOwnData()) return directory;
     const { memberId, clusterId, members } = this.#etcd;
     const peers = members.all.filter(({ id }) => id !== memberId).flatMap(({ peerUrls }) => peerUrls);
     const cluster = readTakeover(dataDir)?.acceptor.chosen?.cluster ?? this.given.cluster;
-    return { ...folder, etcd: { memberId, clusterId, cluster, peers } };
+    return { ...directory, etcd: { memberId, clusterId, cluster, peers } };
   }
 
   override draw(): Drawn {
@@ -292,7 +292,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     );
     const { electionTimeout: electionTimeoutMs, keepRevisions } = this.given;
     const takeover = new Takeover(
-      { name, cluster, folder: this.#etcd!, dataDir, nodeDir, electionTimeoutMs, isAlone, keepRevisions },
+      { name, cluster, directory: this.#etcd!, dataDir, nodeDir, electionTimeoutMs, isAlone, keepRevisions },
       {
         clock: systemClock,
         logger,
@@ -375,7 +375,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   /** Adapts the data directory if an operator has replaced or removed `member/`. Then parses the options again, because some depend on the data. */
   async #settle(): Promise<void> {
     const { logger, parse } = this.dependencies;
-    await settleFolder({ ...this.given, folder: this.#root }, { logger });
+    await settleDirectory({ ...this.given, directory: this.#root }, { logger });
     const { options, warnings, choosesNatsPort } = parse();
     if (!this.#hasWarned) for (const warning of warnings) logger.warn(warning);
     this.#hasWarned = true;
@@ -388,9 +388,9 @@ export class MemberHost extends NodeHost implements WatchedHost {
     this.#serverInfoProber = new PeerGreetings(this.given, () => this.broker?.id);
     await this.probes.close();
     await checkOwnAddresses(this.given);
-    const folder = this.#hasOwnData() ? undefined : etcdDirectory(options);
-    this.#etcd = folder === undefined ? undefined : readEtcdFolder({ folder, walDir: options.walDir });
-    if (folder !== undefined) tryToMark(folder, { logger });
+    const directory = this.#hasOwnData() ? undefined : etcdDirectory(options);
+    this.#etcd = directory === undefined ? undefined : readEtcdDirectory({ directory, walDir: options.walDir });
+    if (directory !== undefined) tryToMark(directory, { logger });
     this.#isSettled = true;
   }
 

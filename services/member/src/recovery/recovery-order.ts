@@ -64,27 +64,27 @@ const STAGING_DIRECTORY = "recovery.new";
 const SCRATCH_DIRECTORY = "recovery.copy";
 const POLL_MS = 200;
 
-export function hasOrder(folder: string): boolean {
-  return existsSync(join(folder, INTENT_FILE));
+export function hasOrder(directory: string): boolean {
+  return existsSync(join(directory, INTENT_FILE));
 }
 
 /** Like `hasRestoreIntent`, but a hanging disk doesn't block the thread. */
-export function hasOrderSoon(folder: string): Promise<boolean> {
-  return existsSoon(join(folder, INTENT_FILE));
+export function hasOrderSoon(directory: string): Promise<boolean> {
+  return existsSoon(join(directory, INTENT_FILE));
 }
 
-export function readOrder(folder: string): RecoveryOrder | undefined {
-  return readRecoveryFile(join(folder, INTENT_FILE), INTENT_JSON);
+export function readOrder(directory: string): RecoveryOrder | undefined {
+  return readRecoveryFile(join(directory, INTENT_FILE), INTENT_JSON);
 }
 
-export function writeOrder(folder: string, intent: RecoveryOrder): void {
-  writeJsonFile(join(folder, INTENT_FILE), INTENT_JSON, intent);
+export function writeOrder(directory: string, intent: RecoveryOrder): void {
+  writeJsonFile(join(directory, INTENT_FILE), INTENT_JSON, intent);
 }
 
-export function removeOrder(folder: string): void {
-  rmSync(join(folder, INTENT_FILE), { force: true });
-  rmSync(join(folder, STAGING_DIRECTORY), { recursive: true, force: true });
-  syncDirectory(folder);
+export function removeOrder(directory: string): void {
+  rmSync(join(directory, INTENT_FILE), { force: true });
+  rmSync(join(directory, STAGING_DIRECTORY), { recursive: true, force: true });
+  syncDirectory(directory);
 }
 
 /** The copy from which a cluster is recovered. Only a backup supplies `mark` and `ancestors`. */
@@ -97,7 +97,7 @@ interface RecoverySource extends Partial<Pick<Lineage, "mark" | "ancestors">> {
 
 /** Makes the data of the new cluster beside the former ones, which don't change. */
 export async function stage(
-  folder: string,
+  directory: string,
   intent: RecoveryOrder,
   state: Pick<RestoreMembersRequest, "backups" | "revision" | "expected" | "progress">,
   source: RecoverySource,
@@ -105,8 +105,8 @@ export async function stage(
   const { name, peerUrls, cluster, formerIds, formerPeers } = intent;
   const memberId = parseHexId(intent.memberId);
   const clusterId = parseHexId(intent.clusterId);
-  const stagingDirectory = join(folder, STAGING_DIRECTORY);
-  const record = dataPlaceAt(folder).read();
+  const stagingDirectory = join(directory, STAGING_DIRECTORY);
+  const record = dataPlaceAt(directory).read();
   // It overrides the `--member-id` of a raft-node that has healed.
   const admittedId = admittedIdOf(record.membership) === memberId ? memberId : undefined;
   rmSync(stagingDirectory, { recursive: true, force: true });
@@ -132,7 +132,7 @@ export async function stage(
     rmSync(stagingDirectory, { recursive: true, force: true });
     throw error;
   }
-  writeOrder(folder, { ...intent, isStaged: true });
+  writeOrder(directory, { ...intent, isStaged: true });
 }
 
 function recoveredLineage(record: MemberRecord, intent: RecoveryOrder, source: RecoverySource): Lineage {
@@ -153,20 +153,20 @@ function recoveredLineage(record: MemberRecord, intent: RecoveryOrder, source: R
 }
 
 /** Finishes the directory's recovery intent when a member starts. An intent that fails is withdrawn, and the member goes on as it was. */
-export async function finishOrder(folder: string, logger: Logger): Promise<void> {
+export async function finishOrder(directory: string, logger: Logger): Promise<void> {
   logger.warn("quorate recover makes this member the only one of a new cluster");
   try {
-    let outcome = await carryOutOrder(folder);
+    let outcome = await carryOutOrder(directory);
     while (outcome === "busy") {
       await pause(POLL_MS);
-      outcome = await carryOutOrder(folder);
+      outcome = await carryOutOrder(directory);
     }
     if (outcome === "running")
       throw new StorageLockedError(
-        `A member runs already in ${folder}. Stop it first, or give another --data-dir.`,
+        `A member runs already in ${directory}. Stop it first, or give another --data-dir.`,
       );
   } catch (error) {
-    if (hasOrder(folder)) throw error; // the former data may be quarantined already
+    if (hasOrder(directory)) throw error; // the former data may be quarantined already
     logger.error(`cannot recover, so this member goes on with its data as they were: ${messageOf(error)}`);
   }
 }
@@ -177,21 +177,21 @@ export async function finishOrder(folder: string, logger: Logger): Promise<void>
  * @returns "busy": another process is doing it right now. "running": the member must stop first.
  * @throws The new data can't be made. The intent is then withdrawn, and the former data are unchanged.
  */
-export async function carryOutOrder(folder: string): Promise<"done" | "busy" | "running"> {
-  if (!hasOrder(folder)) return "done";
-  using lock = await tryLock(join(folder, LOCK_FILE), "exclusive");
+export async function carryOutOrder(directory: string): Promise<"done" | "busy" | "running"> {
+  if (!hasOrder(directory)) return "done";
+  using lock = await tryLock(join(directory, LOCK_FILE), "exclusive");
   if (lock === undefined) return "busy";
-  const intent = readOrder(folder);
+  const intent = readOrder(directory);
   if (intent === undefined) return "done";
-  const handle = dataPlaceAt(folder);
+  const handle = dataPlaceAt(directory);
   const { nodeDir } = handle;
   if (await isLogInUse(nodeDir)) return "running";
   if (!intent.isStaged) {
-    await stageOwnData(folder, nodeDir, intent);
+    await stageOwnData(directory, nodeDir, intent);
     if (await isLogInUse(nodeDir)) return "running";
   }
-  if (handle.isSeparateNode) swapInside(folder);
-  else if (existsSync(join(folder, STAGING_DIRECTORY))) swap(handle, intent.aside);
+  if (handle.isSeparateNode) swapInside(directory);
+  else if (existsSync(join(directory, STAGING_DIRECTORY))) swap(handle, intent.aside);
   const { name, cluster } = intent;
   const memberId = parseHexId(intent.memberId);
   const clusterId = parseHexId(intent.clusterId);
@@ -206,15 +206,15 @@ export async function carryOutOrder(folder: string): Promise<"done" | "busy" | "
   } as const;
   const staged = readRecord(nodeDir);
   await handle.write({ ...staged, lineage: staged.lineage ?? lineageOfOldOrder(intent), identity });
-  removeOrder(folder);
+  removeOrder(directory);
   return "done";
 }
 
-async function stageOwnData(folder: string, nodeDir: string, intent: RecoveryOrder): Promise<void> {
+async function stageOwnData(directory: string, nodeDir: string, intent: RecoveryOrder): Promise<void> {
   try {
-    await stageFrom(nodeDir, folder, intent);
+    await stageFrom(nodeDir, directory, intent);
   } catch (error) {
-    removeOrder(folder);
+    removeOrder(directory);
     throw error;
   }
 }
@@ -222,15 +222,15 @@ async function stageOwnData(folder: string, nodeDir: string, intent: RecoveryOrd
 /** Like {@link stageRecovery}, from the data in `nodeDir`, which no process may be using. */
 export async function stageFrom(
   nodeDir: string,
-  folder: string,
+  directory: string,
   intent: RecoveryOrder,
   lineage?: Lineage,
 ): Promise<void> {
-  await using copy = await openMemberCopy(nodeDir, join(folder, SCRATCH_DIRECTORY));
+  await using copy = await openMemberCopy(nodeDir, join(directory, SCRATCH_DIRECTORY));
   const backups = [{ kind: "full", chunks: copy.chunks() }] as const;
   const fork = { ...copy.last, revision: copy.committed.revision };
   await stage(
-    folder,
+    directory,
     intent,
     { backups, revision: copy.position.revision },
     { clusterId: copy.identity.clusterId, fork, lineage },
@@ -238,24 +238,24 @@ export async function stageFrom(
 }
 
 /** Swaps in the staged data of a separate raft-node file by file. Its directory may be the root of a volume, which no rename can replace. */
-function swapInside(folder: string): void {
-  if (existsSync(join(folder, STAGING_DIRECTORY))) {
-    quarantineData(folder);
-    renameSync(join(folder, STAGING_DIRECTORY), join(folder, STAGED_DATA));
+function swapInside(directory: string): void {
+  if (existsSync(join(directory, STAGING_DIRECTORY))) {
+    quarantineData(directory);
+    renameSync(join(directory, STAGING_DIRECTORY), join(directory, STAGED_DATA));
   }
-  if (existsSync(join(folder, STAGED_DATA)) || isPlacingData(folder)) placeStagedData(folder);
+  if (existsSync(join(directory, STAGED_DATA)) || isPlacingData(directory)) placeStagedData(directory);
 }
 
-function swap({ folder, nodeDir }: DataPlace, quarantineName: string): void {
+function swap({ directory, nodeDir }: DataPlace, quarantineName: string): void {
   const dataDir = dirname(nodeDir);
-  const former = join(folder, quarantineName);
+  const former = join(directory, quarantineName);
   if (existsSync(nodeDir)) {
     mkdirSync(former, { recursive: true, mode: 0o700 });
     if (existsSync(join(dataDir, MEMBER_FILE)))
       copyFileSync(join(dataDir, MEMBER_FILE), join(former, MEMBER_FILE));
     moveInto(former, dataDir, ["member"]);
   }
-  renameSync(join(folder, STAGING_DIRECTORY), nodeDir);
+  renameSync(join(directory, STAGING_DIRECTORY), nodeDir);
   syncDirectory(dataDir);
-  syncDirectory(folder);
+  syncDirectory(directory);
 }

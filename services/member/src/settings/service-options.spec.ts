@@ -59,19 +59,19 @@ describe("the options of the services", () => {
 
 describe("the certificate of --auto-tls in a directory of etcd", () => {
   const request = { hosts: ["localhost"] };
-  let folder: string, etcds: string, own: string;
+  let directory: string, etcds: string, own: string;
   const chosen = (): string | undefined =>
-    servicesOf([`--data-dir=${folder}`, "--auto-tls"]).gateway.autoTlsDirectory;
+    servicesOf([`--data-dir=${directory}`, "--auto-tls"]).gateway.autoTlsDirectory;
 
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "quorate-auto-tls-"));
-    [etcds, own] = [join(folder, "fixtures", "client"), join(folder, "quorate", "fixtures", "client")];
-    mkdirSync(join(folder, "member", "snap"), { recursive: true });
-    writeFileSync(join(folder, "member", "snap", "db"), "");
+    directory = mkdtempSync(join(tmpdir(), "quorate-auto-tls-"));
+    [etcds, own] = [join(directory, "fixtures", "client"), join(directory, "quorate", "fixtures", "client")];
+    mkdirSync(join(directory, "member", "snap"), { recursive: true });
+    writeFileSync(join(directory, "member", "snap", "db"), "");
   });
   afterEach(() => {
     jest.restoreAllMocks();
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
 
   it("is the one that etcd made, which clients trust", () => {

@@ -51,7 +51,7 @@ export interface Report {
   readonly directoryId: string;
   /** The last entry of its log. */
   readonly last: EtcdEntryId;
-  /** See `EtcdFolder.voters`. */
+  /** See `EtcdDirectory.voters`. */
   readonly voters: readonly (readonly bigint[])[];
   readonly acceptor: Acceptor;
   /** Set if the data come from `etcdutl snapshot restore`, and no etcd has served from them. */

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Logger } from "@quorate/telemetry";
 import { Conversion } from "./convert";
-import { readEtcdFolder } from "./left-by-etcd";
+import { readEtcdDirectory } from "./left-by-etcd";
 import { openCopy } from "./open-copy";
 
 describe("a conversion after a start that was killed", () => {
@@ -11,14 +11,14 @@ describe("a conversion after a start that was killed", () => {
   beforeEach(() => void (root = mkdtempSync(join(tmpdir(), "quorate-convert-"))));
   afterEach(() => rmSync(root, { recursive: true }));
 
-  function folderOfEtcd(name: string) {
-    const folder = join(root, name);
-    cpSync(join(__dirname, "testdata", "ran"), join(folder, "member"), { recursive: true });
-    const [dataDir, nodeDir] = [join(folder, "quorate"), join(folder, "quorate", "member")];
+  function directoryOfEtcd(name: string) {
+    const directory = join(root, name);
+    cpSync(join(__dirname, "testdata", "ran"), join(directory, "member"), { recursive: true });
+    const [dataDir, nodeDir] = [join(directory, "quorate"), join(directory, "quorate", "member")];
     mkdirSync(nodeDir, { recursive: true });
-    return { folder: readEtcdFolder({ folder }), dataDir, nodeDir, electionTimeoutMs: 1000 };
+    return { directory: readEtcdDirectory({ directory }), dataDir, nodeDir, electionTimeoutMs: 1000 };
   }
-  type Options = ReturnType<typeof folderOfEtcd>;
+  type Options = ReturnType<typeof directoryOfEtcd>;
 
   async function convert(options: Options) {
     const said: string[] = [];
@@ -30,15 +30,15 @@ describe("a conversion after a start that was killed", () => {
     return { said: said.join(), state: { hash, position } };
   }
 
-  async function copyOneStep({ nodeDir, folder }: Options): Promise<void> {
+  async function copyOneStep({ nodeDir, directory }: Options): Promise<void> {
     const pace = (): Promise<void> => Promise.reject(new Error("killed"));
     await using open = await openCopy({
       directory: nodeDir,
-      databasePath: folder.databasePath,
+      databasePath: directory.databasePath,
       expected: undefined,
       pace,
     });
-    await expect(open.copy.catchUp(() => Promise.resolve(folder.log))).rejects.toThrow("killed");
+    await expect(open.copy.catchUp(() => Promise.resolve(directory.log))).rejects.toThrow("killed");
   }
 
   async function damage(options: Options): Promise<void> {
@@ -55,9 +55,9 @@ describe("a conversion after a start that was killed", () => {
     ["begins anew if the log was applied already", convert, /^converting all data/],
     ["begins anew if the copy is damaged", damage, /are not used.*converting all data/s],
   ])("%s", async (_title, killedStart, said) => {
-    const options = folderOfEtcd("killed");
+    const options = directoryOfEtcd("killed");
     await killedStart(options);
-    const { state } = await convert(folderOfEtcd("fresh"));
+    const { state } = await convert(directoryOfEtcd("fresh"));
     expect(await convert(options)).toEqual({ state, said: expect.stringMatching(said) as string });
   });
 });

@@ -15,7 +15,7 @@ import type {
 import type { Logger } from "@quorate/telemetry";
 import { drawTokenKey } from "@quorate/tokens";
 import { tryLock } from "../folder/file-lock";
-import type { EtcdFolder } from "./etcd-folder";
+import type { EtcdDirectory } from "./etcd-folder";
 import type { EtcdMember } from "./etcd-members";
 import type { Handover, Offer } from "./handover";
 import type { CopyProgress, Pace } from "./history-copy";
@@ -39,7 +39,7 @@ import { needsJump } from "./restored-folder";
 const CLUSTER_VERSION = 5;
 
 export interface ConversionOptions extends LoggedCommandsOptions {
-  readonly folder: EtcdFolder;
+  readonly directory: EtcdDirectory;
   /** Quorate's directory inside the directory of etcd. */
   readonly dataDir: string;
   /** The raft-node's directory in it. */
@@ -87,15 +87,15 @@ export class Conversion implements AsyncDisposable {
   /** Waits until the database is copied, and returns the index of the last entry whose effects it has. */
   async copied(): Promise<number> {
     await this.#copying;
-    return this.options.folder.withStore(({ consistentIndex }) => consistentIndex);
+    return this.options.directory.withStore(({ consistentIndex }) => consistentIndex);
   }
 
   /** Applies all later entries of the log. Those that etcd had not committed yet count, too, as a new leader would commit them. */
   async asSource(): Promise<ConvertedState> {
-    const { folder } = this.options;
+    const { directory } = this.options;
     const converted = await this.#finish(
-      () => folder.log.changes(folder.behindDatabase),
-      (state) => state.seal(initialEffectHash(folder)),
+      () => directory.log.changes(directory.behindDatabase),
+      (state) => state.seal(initialEffectHash(directory)),
     );
     return converted!;
   }
@@ -134,7 +134,7 @@ export class Conversion implements AsyncDisposable {
 
   async #copy(): Promise<void> {
     const { logger } = this.dependencies;
-    const { folder } = this.options;
+    const { directory } = this.options;
     if (await this.#resumeInterruptedCopy()) return;
     this.#removeParts();
     if (!existsSync(preparedDirectory(this.#etcdDirectory))) {
@@ -142,7 +142,7 @@ export class Conversion implements AsyncDisposable {
       return this.#catchUp(this.options.nodeDir, undefined);
     }
     if (!(await this.#takeLock())) return this.#copyFromScratch("another process holds them");
-    const verdict = judgePrepared(this.#etcdDirectory, folder);
+    const verdict = judgePrepared(this.#etcdDirectory, directory);
     if (verdict.kind !== "usable")
       return this.#copyFromScratch(verdict.kind === "unusable" ? verdict.why : HALF_MADE);
     const { bookmark, progress } = verdict.record;
@@ -159,7 +159,7 @@ export class Conversion implements AsyncDisposable {
 
   /** Resumes the copy of a start that was killed, and returns whether it could. Without this, a supervisor that kills slow starts would never see one finish. */
   async #resumeInterruptedCopy(): Promise<boolean> {
-    const { nodeDir, folder } = this.options;
+    const { nodeDir, directory } = this.options;
     const { logger } = this.dependencies;
     const state = join(nodeDir, "state");
     if (!existsSync(state) || namesIn(state).length === 0) return false;
@@ -170,7 +170,7 @@ export class Conversion implements AsyncDisposable {
         logger.info("going on from the data that an earlier start has converted", {
           revision: copy.progress.revision,
         });
-        await copy.catchUp(() => Promise.resolve(folder.log));
+        await copy.catchUp(() => Promise.resolve(directory.log));
         return true;
       }
     } catch (error) {
@@ -191,11 +191,11 @@ export class Conversion implements AsyncDisposable {
 
   async #catchUp(directory: string, expected: CopyProgress | undefined): Promise<void> {
     const { copy } = await this.#openCopy(directory, expected);
-    await copy.catchUp(() => Promise.resolve(this.options.folder.log));
+    await copy.catchUp(() => Promise.resolve(this.options.directory.log));
   }
 
   async #openCopy(directory: string, expected: CopyProgress | undefined): Promise<OpenCopy> {
-    const { databasePath } = this.options.folder;
+    const { databasePath } = this.options.directory;
     const open = await openCopy({
       directory,
       databasePath,
@@ -312,17 +312,17 @@ export class Conversion implements AsyncDisposable {
 }
 
 /** Reads what etcd's database holds besides the history. All of that is small, so it is never prepared in advance. */
-function readPosition({ folder, keepRevisions }: ConversionOptions): LoadedPosition {
-  const jumps = keepRevisions !== true && needsJump(folder);
-  return folder.withStore((store) => ({
+function readPosition({ directory, keepRevisions }: ConversionOptions): LoadedPosition {
+  const jumps = keepRevisions !== true && needsJump(directory);
+  return directory.withStore((store) => ({
     position: {
       index: store.consistentIndex,
-      term: store.term ?? folder.last.term,
+      term: store.term ?? directory.last.term,
       revision: store.revision,
       compactRevision: store.compactRevision,
       effectHash: 0,
     } as AppliedPosition,
-    membership: { ...membershipOf(folder), ...(jumps && { jumpAbove: 0 }) },
+    membership: { ...membershipOf(directory), ...(jumps && { jumpAbove: 0 }) },
     leases: store.leases.map(({ id, ttlSeconds, remainingSeconds }) => ({
       id: id as LoadedPosition["leases"][number]["id"],
       ttlSeconds: Number(ttlSeconds),
@@ -338,7 +338,7 @@ function readPosition({ folder, keepRevisions }: ConversionOptions): LoadedPosit
  * The members of the new cluster with etcd's ids. Only this member has a name and client URLs at first. The others publish theirs when
  * they have started, so the cluster knows who has run.
  */
-function membershipOf({ clusterId, memberId, members }: EtcdFolder): Membership {
+function membershipOf({ clusterId, memberId, members }: EtcdDirectory): Membership {
   type Id = Membership["members"][number]["id"];
   const all = members.all;
   const idsOf = (etcdMembers: readonly EtcdMember[]): Id[] => etcdMembers.map(({ id }) => id as Id);
@@ -363,6 +363,6 @@ function membershipOf({ clusterId, memberId, members }: EtcdFolder): Membership 
 }
 
 /** The first effect hash of the new cluster. */
-function initialEffectHash({ clusterId, memberId, last }: EtcdFolder): number {
+function initialEffectHash({ clusterId, memberId, last }: EtcdDirectory): number {
   return crc32(utf8([hexId(clusterId), hexId(memberId), last.term, last.index].join()));
 }

@@ -34,7 +34,7 @@ export function etcdPlaces(dataDir: string, walDir?: string): EtcdPlaces {
 /**
  * The data that an etcd member has left, as this member would read them at its next start. Nothing here writes to the directories.
  */
-export class EtcdFolder {
+export class EtcdDirectory {
   readonly log: EtcdLog;
   /** The last entry of the log, or of the state if that is newer. */
   readonly last: EtcdEntryId;
@@ -56,12 +56,12 @@ export class EtcdFolder {
    *
    * @throws {DamagedLogError | DamagedDatabaseError} etcd itself would not start with these data.
    */
-  static read(paths: EtcdPlaces, bookmark: LogBookmark | undefined): EtcdFolder {
+  static read(paths: EtcdPlaces, bookmark: LogBookmark | undefined): EtcdDirectory {
     try {
-      return new EtcdFolder(paths, bookmark);
+      return new EtcdDirectory(paths, bookmark);
     } catch (error) {
       if (bookmark === undefined || !(error instanceof DamagedLogError)) throw error;
-      return new EtcdFolder(paths);
+      return new EtcdDirectory(paths);
     }
   }
 
@@ -174,13 +174,13 @@ function openLog({ log }: Pick<EtcdPlaces, "log">, names: readonly string[], fro
 }
 
 /** A corrupt snapshot file is passed over, as in etcd. The log then reaches back to an earlier one, or lacks entries. */
-function newestSnapshot(folder: string, log: EtcdLog): EtcdSnapshotFile | undefined {
-  for (const name of namesIn(folder)
+function newestSnapshot(directory: string, log: EtcdLog): EtcdSnapshotFile | undefined {
+  for (const name of namesIn(directory)
     .filter((file) => SNAPSHOT_NAME.test(file))
     .sort()
     .reverse()) {
     try {
-      const snapshot = decodeSnapshotFile(name, readFileSync(join(folder, name)));
+      const snapshot = decodeSnapshotFile(name, readFileSync(join(directory, name)));
       const { term, index } = snapshot.at;
       const isKnown = log.snapshots.some((known) => known.term === term && known.index === index);
       if (isKnown && index <= log.commit) return snapshot;
@@ -192,9 +192,9 @@ function newestSnapshot(folder: string, log: EtcdLog): EtcdSnapshotFile | undefi
 }
 
 /** Returns the path of the current database. etcd renames a database that it has received from a leader to `db`, but may have crashed before that. */
-function findDatabasePath(folder: string, snapshotIndex: number): string {
-  const own = join(folder, "db");
-  const received = join(folder, `${snapshotIndex.toString(16).padStart(16, "0")}.snap.db`);
+function findDatabasePath(directory: string, snapshotIndex: number): string {
+  const own = join(directory, "db");
+  const received = join(directory, `${snapshotIndex.toString(16).padStart(16, "0")}.snap.db`);
   const isOlder = existsSync(received) && withStore(own, (store) => store.consistentIndex < snapshotIndex);
   return isOlder ? received : own;
 }
@@ -204,6 +204,6 @@ function withStore<T>(path: string, use: (store: EtcdStore) => T): T {
   return database.read(use);
 }
 
-function namesIn(folder: string): string[] {
-  return existsSync(folder) ? readdirSync(folder) : [];
+function namesIn(directory: string): string[] {
+  return existsSync(directory) ? readdirSync(directory) : [];
 }

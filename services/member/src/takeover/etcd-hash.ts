@@ -4,7 +4,7 @@ import { json } from "node:stream/consumers";
 import { hexId } from "@quorate/base";
 import { readSmallFileAsync } from "@quorate/files";
 import type { MemberOptions } from "../options/member-options";
-import type { EtcdFolder } from "./etcd-folder";
+import type { EtcdDirectory } from "./etcd-folder";
 import type { EtcdHash } from "./verify-copy";
 
 const HASH_TIMEOUT_MS = 120_000;
@@ -16,7 +16,7 @@ const HASH_TIMEOUT_MS = 120_000;
  * @throws {Error} There is no response with a hash.
  */
 export async function askEtcdForHash(
-  { clusterId, memberId, members }: EtcdFolder,
+  { clusterId, memberId, members }: EtcdDirectory,
   revision: number,
   options: MemberOptions,
 ): Promise<EtcdHash> {

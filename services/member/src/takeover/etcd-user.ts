@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { becomeUser, ownerOf } from "../folder/owner";
 import type { MemberOptions } from "../options/member-options";
-import { folderToTakeOver } from "./prepare";
+import { directoryToTakeOver } from "./prepare";
 
 /**
  * If this process runs as root, switches it to the user who owns etcd's database. The member will run as that user, and must own the prepared data.
@@ -9,5 +9,5 @@ import { folderToTakeOver } from "./prepare";
  * @throws {StoredMemberError} The directory has no data of etcd that wait for a takeover.
  */
 export async function becomeUserOfEtcd(options: MemberOptions): Promise<void> {
-  await becomeUser(ownerOf(join(folderToTakeOver(options), "member", "snap", "db")));
+  await becomeUser(ownerOf(join(directoryToTakeOver(options), "member", "snap", "db")));
 }

@@ -3,13 +3,13 @@ import { existsSync, lstatSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { maxOf } from "@quorate/base";
 import {
-  folderProblemText,
-  judgeFolder,
+  directoryProblemText,
+  detectMemberDirChange,
   type Contents,
   type EtcdFiles,
-  type FolderFlags,
-  type FolderProblem,
-  type FolderVerdict,
+  type DirectoryFlags,
+  type DirectoryProblem,
+  type DirectoryVerdict,
   type MemberRecord,
   type OwnDirectory,
 } from "@quorate/lifecycle";
@@ -23,18 +23,18 @@ import {
   readRecord,
   hasTakenOver,
   INSIDE_ETCD,
-  isEtcdFolder,
+  isEtcdDirectory,
   TAKEOVER_FILE,
 } from "@quorate/member-folder";
 import { namesIn } from "@quorate/options";
-import { EtcdFolder, etcdPlaces, lastLogFile } from "./etcd-folder";
+import { EtcdDirectory, etcdPlaces, lastLogFile } from "./etcd-folder";
 import { isSeenRestore } from "./seen-restore";
 import { isMark, takeoverMarkOf, marksIn } from "./takeover-mark";
 import { readTakeover } from "./takeover-record";
 
-export interface FolderOptions extends FolderFlags {
+export interface MemberDirectoryOptions extends DirectoryFlags {
   /** The absolute path of `--data-dir`. */
-  readonly folder: string;
+  readonly directory: string;
   /** The directory of etcd's log, if it ran with `--wal-dir`. */
   readonly walDir?: string | undefined;
 }
@@ -43,75 +43,75 @@ export interface FolderOptions extends FolderFlags {
 const COPY_OF_ONE_FILE_MS = 50;
 
 /**
- * Classifies a data directory. It reads only what `judgeFolder` asks for, and changes nothing.
+ * Classifies a data directory. It reads only what `detectMemberDirChange` asks for, and changes nothing.
  *
  * @throws {StoredMemberError} A file of Quorate is corrupt.
  */
-export function verdictOn(options: FolderOptions): FolderVerdict {
-  const { folder } = options;
-  const member = join(folder, "member");
+export function verdictOn(options: MemberDirectoryOptions): DirectoryVerdict {
+  const { directory } = options;
+  const member = join(directory, "member");
   const inputs = lazyFields({
-    halfRestored: () => [folder, member].find(isHalfRestored),
-    contents: () => contentsOf(folder),
+    halfRestored: () => [directory, member].find(isHalfRestored),
+    contents: () => contentsOf(directory),
     isNested: () => existsSync(join(member, "member")),
-    stored: () => readMember(folder),
+    stored: () => readMember(directory),
     anchored: () => anchorOf(member),
     // A rename changes both times. `chown` changes only the second.
-    arrivedAt: () => Math.min(statSync(folder).mtimeMs, statSync(member).ctimeMs),
-    ranAt: () => (hasOriginalTimestamps(folder) ? lastRun(folder) : undefined),
-    marksRestores: () => recordIn(folder).etcdRestore.isMarked === true,
+    arrivedAt: () => Math.min(statSync(directory).mtimeMs, statSync(member).ctimeMs),
+    ranAt: () => (hasOriginalTimestamps(directory) ? lastRun(directory) : undefined),
+    marksRestores: () => recordIn(directory).etcdRestore.isMarked === true,
     etcd: () => inspectEtcdFiles(options),
-    own: () => (hasTakenOver(folder) ? inspectOwnDirectory(folder) : undefined),
+    own: () => (hasTakenOver(directory) ? inspectOwnDirectory(directory) : undefined),
   });
-  return judgeFolder(inputs, options);
+  return detectMemberDirChange(inputs, options);
 }
 
-export function problemTextIn(folder: string, problem: FolderProblem): string {
-  return folderProblemText(problem, {
-    folder,
-    member: join(folder, "member"),
-    own: join(folder, INSIDE_ETCD),
+export function problemTextIn(directory: string, problem: DirectoryProblem): string {
+  return directoryProblemText(problem, {
+    folder: directory,
+    member: join(directory, "member"),
+    own: join(directory, INSIDE_ETCD),
   });
 }
 
-export function contentsOf(folder: string): Contents {
-  const member = join(folder, "member");
+export function contentsOf(directory: string): Contents {
+  const member = join(directory, "member");
   if (existsSync(join(member, LOG_DIRECTORY))) return "quorate";
-  if (isEtcdFolder(folder)) return "etcd";
+  if (isEtcdDirectory(directory)) return "etcd";
   // A link whose target is missing may lead to a disk that is not mounted yet.
   if (!existsSync(member)) return lstatSync(member, { throwIfNoEntry: false }) ? "other" : "nothing";
   return namesIn(member).every(isMark) ? "nothing" : "other";
 }
 
-function recordIn(folder: string): MemberRecord {
-  return readRecord(join(ownDirectoryIn(folder), "member"));
+function recordIn(directory: string): MemberRecord {
+  return readRecord(join(ownDirectoryIn(directory), "member"));
 }
 
-function inspectEtcdFiles({ folder, walDir }: FolderOptions): EtcdFiles {
-  const paths = etcdPlaces(folder, walDir);
+function inspectEtcdFiles({ directory, walDir }: MemberDirectoryOptions): EtcdFiles {
+  const paths = etcdPlaces(directory, walDir);
   const database = join(paths.snapshots, "db");
   return lazyFields({
-    log: () => (isEtcdFolder(folder) ? lastLogFile(paths) : undefined),
+    log: () => (isEtcdDirectory(directory) ? lastLogFile(paths) : undefined),
     end: () => {
       try {
-        return new EtcdFolder(paths).last;
+        return new EtcdDirectory(paths).last;
       } catch {
         return undefined;
       }
     },
     isSeen: () =>
       isSeenRestore(database) ||
-      Math.abs(statSync(database).mtimeMs - (recordIn(folder).etcdRestore.writtenAt ?? 0)) < 1,
+      Math.abs(statSync(database).mtimeMs - (recordIn(directory).etcdRestore.writtenAt ?? 0)) < 1,
     ranAt: () => lastWrite(paths.log),
     writtenAt: () => statSync(database).mtimeMs,
     placedAt: () => statSync(database).ctimeMs,
   });
 }
 
-function inspectOwnDirectory(folder: string): OwnDirectory {
-  const dataDir = join(folder, INSIDE_ETCD);
+function inspectOwnDirectory(directory: string): OwnDirectory {
+  const dataDir = join(directory, INSIDE_ETCD);
   return lazyFields({
-    isMarked: () => marksIn(join(folder, "member")).some((marker) => marker === takeoverMarkOf(dataDir)),
+    isMarked: () => marksIn(join(directory, "member")).some((marker) => marker === takeoverMarkOf(dataDir)),
     needsMark: () => marksIn(dataDir).length > 0,
     hasData: () => readMember(dataDir)?.hasRun === true || hasBegun(join(dataDir, "member")),
     memberId: () => readMember(dataDir)?.memberId,
@@ -120,9 +120,9 @@ function inspectOwnDirectory(folder: string): OwnDirectory {
     hasPromised: () => readTakeover(dataDir)?.acceptor.promised.round !== 0,
     isChosen: () => readTakeover(dataDir)?.acceptor.chosen !== undefined,
     markedLogs: () =>
-      readdirSync(folder)
-        .filter((name) => existsSync(join(folder, name, takeoverMarkOf(dataDir)!)))
-        .flatMap((name) => lastLogFile({ log: join(folder, name, "wal") })?.last ?? []),
+      readdirSync(directory)
+        .filter((name) => existsSync(join(directory, name, takeoverMarkOf(dataDir)!)))
+        .flatMap((name) => lastLogFile({ log: join(directory, name, "wal") })?.last ?? []),
     ranAt: () => lastRun(dataDir),
     hasTrueTimes: () => hasOriginalTimestamps(dataDir),
   });

@@ -3,7 +3,7 @@ import { asError } from "@quorate/base";
 import { StoredMemberError } from "@quorate/member-folder";
 import { StorageLockedError } from "@quorate/storage";
 import { lockHolder } from "../folder/lock-holder";
-import { etcdPlaces, EtcdFolder } from "./etcd-folder";
+import { etcdPlaces, EtcdDirectory } from "./etcd-folder";
 import { preparedBookmark } from "./prepared-record";
 import { isUnusedRestore } from "./restored-folder";
 import { stalenessAt } from "./stale-database";
@@ -13,7 +13,7 @@ const START_ETCD = "Nothing was changed. Start etcd again";
 const V2_KEYS_NAMED_MAX = 100;
 
 interface EtcdDirectoryOptions {
-  readonly folder: string;
+  readonly directory: string;
   /** The directory of etcd's log, if it ran with `--wal-dir`. */
   readonly walDir?: string | undefined;
 }
@@ -22,25 +22,25 @@ interface EtcdDirectoryOptions {
  * @throws {StorageLockedError} etcd runs there. It may be stopping.
  * @throws {StoredMemberError} Its data can't be taken over completely. The text says what to do.
  */
-export function readEtcdFolder(options: EtcdDirectoryOptions): EtcdFolder {
+export function readEtcdDirectory(options: EtcdDirectoryOptions): EtcdDirectory {
   const etcd = read(options);
   const refusals = refusalsOf(etcd);
   if (refusals.length > 0)
     throw new StoredMemberError(
-      `Cannot take over the data of etcd in ${options.folder}: ${refusals.join(" Also, ")}`,
+      `Cannot take over the data of etcd in ${options.directory}: ${refusals.join(" Also, ")}`,
     );
   return etcd;
 }
 
-function read({ folder, walDir }: EtcdDirectoryOptions): EtcdFolder {
-  const paths = etcdPlaces(folder, walDir);
+function read({ directory, walDir }: EtcdDirectoryOptions): EtcdDirectory {
+  const paths = etcdPlaces(directory, walDir);
   const holder = lockHolder(join(paths.snapshots, "db"));
   if (holder !== undefined)
     throw new StorageLockedError(
-      `Cannot take over the data of etcd in ${folder}: etcd runs there (process ${holder}). Stop it first.`,
+      `Cannot take over the data of etcd in ${directory}: etcd runs there (process ${holder}). Stop it first.`,
     );
   try {
-    return EtcdFolder.read(paths, preparedBookmark(folder));
+    return EtcdDirectory.read(paths, preparedBookmark(directory));
   } catch (error) {
     const { code, message } = asError(error) as NodeJS.ErrnoException;
     const remedy =
@@ -48,25 +48,25 @@ function read({ folder, walDir }: EtcdDirectoryOptions): EtcdFolder {
         ? "Start this member as the user of etcd"
         : "If the other members have their data, move this directory away, replace the member, and start it with an empty directory";
     throw new StoredMemberError(
-      `Cannot take over the data of etcd in ${folder}: ${message}. Nothing was changed. ${remedy}.`,
+      `Cannot take over the data of etcd in ${directory}: ${message}. Nothing was changed. ${remedy}.`,
     );
   }
 }
 
 /** Returns all reasons why something of etcd's data would be missing after a takeover, each with what to do. */
-export function refusalsOf(folder: EtcdFolder): string[] {
+export function refusalsOf(directory: EtcdDirectory): string[] {
   const refusals: string[] = [];
   const refuse = (why: string): void => void refusals.push(why);
-  const { members, memberId, behindDatabase } = folder;
+  const { members, memberId, behindDatabase } = directory;
   if (members.removed.includes(memberId))
     refuse("etcd's cluster has removed this member. Add it again, and start it with an empty directory.");
-  if (isUnusedRestore(folder) && stalenessAt(folder.databasePath) === "same-keys")
+  if (isUnusedRestore(directory) && stalenessAt(directory.databasePath) === "same-keys")
     refuse(
       "it was restored from the file member/snap/db of a directory that Quorate had taken over, so it lacks every write since that takeover. " +
         "Restore a backup with `quorate restore`, or a file of `etcdctl snapshot save`. If that file is all that is left, restore it with " +
         "Quorate's `etcdutl snapshot restore --skip-hash-check --accept-stale`.",
     );
-  const alarms = folder.withStore((store) => store.alarms);
+  const alarms = directory.withStore((store) => store.alarms);
   for (const { index, content } of behindDatabase) {
     if (content.kind !== "other") continue;
     const { request } = content;

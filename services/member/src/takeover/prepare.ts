@@ -10,7 +10,7 @@ import {
   givenDirectory,
   hasTakenOver,
   INSIDE_ETCD,
-  isEtcdFolder,
+  isEtcdDirectory,
   memberDirectory,
 } from "@quorate/member-folder";
 import { fileSystemOf, mebibytes } from "@quorate/options";
@@ -18,7 +18,7 @@ import { StorageCorruptionError, StorageOpenError } from "@quorate/storage";
 import { tryLock } from "../folder/file-lock";
 import { lockHolder } from "../folder/lock-holder";
 import type { MemberOptions } from "../options/member-options";
-import { EtcdFolder, etcdPlaces } from "./etcd-folder";
+import { EtcdDirectory, etcdPlaces } from "./etcd-folder";
 import { askEtcdForHash } from "./etcd-hash";
 import {
   STEP_BYTES,
@@ -86,20 +86,20 @@ class PreparationStopped extends Error {}
 class DiskSpaceLow extends Error {}
 
 /** @throws {StoredMemberError} The directory has no data of etcd that wait for a takeover. */
-export function folderToTakeOver(options: MemberOptions): string {
-  const folder = givenDirectory(options);
+export function directoryToTakeOver(options: MemberOptions): string {
+  const directory = givenDirectory(options);
   // An error says more than `false` if this user may not look into the directory.
-  statSync(join(folder, "member", "snap"), { throwIfNoEntry: false });
-  if (hasTakenOver(folder))
+  statSync(join(directory, "member", "snap"), { throwIfNoEntry: false });
+  if (hasTakenOver(directory))
     throw new StoredMemberError(
-      `A member of Quorate has started in ${folder} already. To begin again with the data of etcd, stop all members, and move ` +
-        `${join(folder, INSIDE_ETCD)} away on each. That drops what was written to Quorate.`,
+      `A member of Quorate has started in ${directory} already. To begin again with the data of etcd, stop all members, and move ` +
+        `${join(directory, INSIDE_ETCD)} away on each. That drops what was written to Quorate.`,
     );
-  if (!isEtcdFolder(folder) || memberDirectory(options) === folder)
+  if (!isEtcdDirectory(directory) || memberDirectory(options) === directory)
     throw new StoredMemberError(
-      `${folder} holds no data of etcd. Give the flags, variables or configuration file of the etcd on this machine.`,
+      `${directory} holds no data of etcd. Give the flags, variables or configuration file of the etcd on this machine.`,
     );
-  return folder;
+  return directory;
 }
 
 /** Also works if etcd runs in another container. */
@@ -113,11 +113,11 @@ export async function isEtcdRunning(databasePath: string): Promise<boolean> {
 export async function readRunningEtcd(
   options: MemberOptions,
   bookmark: LogBookmark | undefined,
-): Promise<EtcdFolder> {
+): Promise<EtcdDirectory> {
   const paths = etcdPlaces(givenDirectory(options), options.walDir);
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return EtcdFolder.read(paths, bookmark);
+      return EtcdDirectory.read(paths, bookmark);
     } catch (error) {
       const mayBeTransient = error instanceof DamagedLogError || (error as NodeJS.ErrnoException).code === "ENOENT";
       if (!mayBeTransient || attempt === READ_ATTEMPTS) throw error;
@@ -138,20 +138,20 @@ export async function prepareTakeover(
   settings: PrepareSettings,
   dependencies: PrepareDependencies,
 ): Promise<boolean> {
-  const folder = folderToTakeOver(options);
-  mkdirSync(join(folder, INSIDE_ETCD), { recursive: true, mode: 0o700 });
-  using lock = await tryLock(preparedLock(folder), "exclusive");
-  if (lock === undefined) throw new StoredMemberError(`Another process prepares ${folder} already.`);
+  const directory = directoryToTakeOver(options);
+  mkdirSync(join(directory, INSIDE_ETCD), { recursive: true, mode: 0o700 });
+  using lock = await tryLock(preparedLock(directory), "exclusive");
+  if (lock === undefined) throw new StoredMemberError(`Another process prepares ${directory} already.`);
   // A member that has started since then doesn't look at the lock.
-  folderToTakeOver(options);
-  const etcd = await readRunningEtcd(options, preparedBookmark(folder));
+  directoryToTakeOver(options);
+  const etcd = await readRunningEtcd(options, preparedBookmark(directory));
   for (const why of refusalsOf(etcd))
     dependencies.say(`Warning: a member would refuse this directory: ${why}`);
-  return await new Preparation({ options, settings, folder }, etcd, dependencies).run();
+  return await new Preparation({ options, settings, directory }, etcd, dependencies).run();
 }
 
 class Preparation {
-  #etcd: EtcdFolder;
+  #etcd: EtcdDirectory;
   #bookmark: LogBookmark | undefined;
   #open: OpenCopy | undefined;
   readonly #throttle: Throttle;
@@ -162,9 +162,9 @@ class Preparation {
     private readonly given: {
       readonly options: MemberOptions;
       readonly settings: PrepareSettings;
-      readonly folder: string;
+      readonly directory: string;
     },
-    etcd: EtcdFolder,
+    etcd: EtcdDirectory,
     private readonly dependencies: PrepareDependencies,
   ) {
     this.#etcd = etcd;
@@ -181,15 +181,15 @@ class Preparation {
       if (!(error instanceof DiskSpaceLow)) throw error;
       this.#remove();
       throw new StoredMemberError(
-        `Less than ${mebibytes(FREE_BYTES_MIN)} were free for etcd in ${this.given.folder}, so the prepared data were removed. ` +
+        `Less than ${mebibytes(FREE_BYTES_MIN)} were free for etcd in ${this.given.directory}, so the prepared data were removed. ` +
           "`quorate takeover check` tells how much room they need.",
       );
     }
   }
 
   async #resumeOrBegin(): Promise<boolean> {
-    const { folder } = this.given;
-    const verdict = judgePrepared(folder, this.#etcd);
+    const { directory } = this.given;
+    const verdict = judgePrepared(directory, this.#etcd);
     let why = verdict.kind === "unusable" ? verdict.why : undefined;
     if ("record" in verdict) {
       this.#bookmark = verdict.record.bookmark;
@@ -224,7 +224,7 @@ class Preparation {
       } catch (error) {
         if (!(error instanceof PreparationStopped)) throw error;
       }
-      if (hasTakenOver(this.given.folder))
+      if (hasTakenOver(this.given.directory))
         this.dependencies.say("A member has started, and takes the prepared data.");
       return (await this.#close()).wholeAt !== undefined;
     } finally {
@@ -245,7 +245,7 @@ class Preparation {
     const { revision } = this.#copy.progress;
     const added = from === 0 ? "" : ` (${revision - from} revisions were new)`;
     say(
-      `Prepared ${String(this.#etcd)} up to revision ${revision}${added}, in ${preparedDirectory(this.given.folder)}.`,
+      `Prepared ${String(this.#etcd)} up to revision ${revision}${added}, in ${preparedDirectory(this.given.directory)}.`,
     );
   }
 
@@ -315,7 +315,7 @@ class Preparation {
   }
 
   /** @throws {UnusableCopyError} The directory has got another log. */
-  async #rereadEtcd(): Promise<EtcdFolder> {
+  async #rereadEtcd(): Promise<EtcdDirectory> {
     const bookmark = this.#bookmark!;
     const etcd = await readRunningEtcd(this.given.options, bookmark);
     const isSame =
@@ -330,7 +330,7 @@ class Preparation {
     this.#bookmark = log.bookmark({ index, margin: BOOKMARK_MARGIN, outlineAfter: snapshotIndex }) ?? this.#bookmark;
     if (this.#bookmark === undefined || this.#bookmark.witness.term <= RESTORED_TERM)
       throw new StoredMemberError(
-        `etcd has not served from ${this.given.folder} yet. Start it first, or start Quorate there without a preparation.`,
+        `etcd has not served from ${this.given.directory} yet. Start it first, or start Quorate there without a preparation.`,
       );
   }
 
@@ -339,11 +339,11 @@ class Preparation {
   }
 
   async #openCopy(expected: CopyProgress | undefined): Promise<void> {
-    const { folder } = this.given;
-    const preparedPath = preparedDirectory(folder);
+    const { directory } = this.given;
+    const preparedPath = preparedDirectory(directory);
     // Opening changes files.
     if (expected !== undefined)
-      writePrepared(folder, { bookmark: this.#bookmark!, progress: expected, isClosed: false });
+      writePrepared(directory, { bookmark: this.#bookmark!, progress: expected, isClosed: false });
     const pace: Pace = (done) => this.#afterStep(done);
     this.#open = await openCopy({ directory: preparedPath, databasePath: this.#etcd.databasePath, expected, pace });
     if (expected === undefined) this.#saveProgress();
@@ -359,13 +359,13 @@ class Preparation {
     this.#open = undefined;
     await open[Symbol.asyncDispose]();
     const { progress } = open.copy;
-    writePrepared(this.given.folder, { bookmark: this.#bookmark!, progress, isClosed: true });
+    writePrepared(this.given.directory, { bookmark: this.#bookmark!, progress, isClosed: true });
     return progress;
   }
 
   #saveProgress(): void {
     this.#copy.sync();
-    writePrepared(this.given.folder, {
+    writePrepared(this.given.directory, {
       bookmark: this.#bookmark!,
       progress: this.#copy.progress,
       isClosed: false,
@@ -373,7 +373,7 @@ class Preparation {
   }
 
   #remove(): void {
-    rmSync(preparedDirectory(this.given.folder), { recursive: true, force: true });
+    rmSync(preparedDirectory(this.given.directory), { recursive: true, force: true });
   }
 
   async #afterStep({ what, bytes, share }: Parameters<Pace>[0]): Promise<void> {
@@ -381,7 +381,7 @@ class Preparation {
     const now = performance.now();
     if (now >= this.#nextDiskCheckAt) {
       this.#nextDiskCheckAt = now + DISK_CHECK_MS;
-      if (fileSystemOf(this.given.folder).freeBytes < FREE_BYTES_MIN) throw new DiskSpaceLow();
+      if (fileSystemOf(this.given.directory).freeBytes < FREE_BYTES_MIN) throw new DiskSpaceLow();
     }
     const index = this.#copy.database.read((store) => store.consistentIndex);
     // Following must keep up with the writers, and costs only as much as they write.
@@ -393,7 +393,7 @@ class Preparation {
     const end = performance.now() + milliseconds;
     do {
       await pause(Math.min(Math.max(end - performance.now(), 0), POLL_MS));
-      if (this.dependencies.signal.aborted || hasTakenOver(this.given.folder)) throw new PreparationStopped();
+      if (this.dependencies.signal.aborted || hasTakenOver(this.given.directory)) throw new PreparationStopped();
     } while (performance.now() < end);
   }
 }

@@ -7,7 +7,7 @@ import { FORMATS } from "@quorate/raft-node";
 import { StorageCorruptionError, readJsonFile, StorageFormatError, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
 import { INSIDE_ETCD } from "@quorate/member-folder";
-import type { EtcdFolder } from "./etcd-folder";
+import type { EtcdDirectory } from "./etcd-folder";
 import { OTHER_HISTORY, relationOf, type CopyProgress } from "./history-copy";
 
 /** What `prepared.json` says about the copy in `state/` beside it. */
@@ -43,22 +43,22 @@ const TABLE_FILE = /\.(?:sst|blob)$/;
 const VOLATILE_FILE = /^(?:LOG|LOCK)/;
 
 /** The directory of the prepared data in a directory of etcd. */
-export function preparedDirectory(folder: string): string {
-  return join(folder, INSIDE_ETCD, "prepared");
+export function preparedDirectory(directory: string): string {
+  return join(directory, INSIDE_ETCD, "prepared");
 }
 
 /** The process that uses the prepared data locks this file. */
-export function preparedLock(folder: string): string {
-  return `${preparedDirectory(folder)}.lock`;
+export function preparedLock(directory: string): string {
+  return `${preparedDirectory(directory)}.lock`;
 }
 
 /** Writes the file and syncs it. The copy must be durable as far as `progress` says. */
-export function writePrepared(folder: string, fields: Omit<PreparedRecord, "files">): void {
-  const preparedPath = preparedDirectory(folder);
+export function writePrepared(directory: string, fields: Omit<PreparedRecord, "files">): void {
+  const preparedPath = preparedDirectory(directory);
   const isListed = (name: string): boolean =>
     fields.isClosed ? !VOLATILE_FILE.test(name) : TABLE_FILE.test(name);
   // The engine may still write the tables of an open store. Those that a record of the closed store has listed are complete.
-  const complete = fields.isClosed ? undefined : readPrepared(folder);
+  const complete = fields.isClosed ? undefined : readPrepared(directory);
   const names = typeof complete === "object" ? Object.keys(complete.files) : [];
   const files = (fields.isClosed ? readdirSync(join(preparedPath, "state")) : names)
     .filter(isListed)
@@ -71,8 +71,8 @@ export function writePrepared(folder: string, fields: Omit<PreparedRecord, "file
 }
 
 /** @returns Why there is no usable record, as a text. */
-export function readPrepared(folder: string): PreparedRecord | string {
-  const path = join(preparedDirectory(folder), RECORD_FILE);
+export function readPrepared(directory: string): PreparedRecord | string {
+  const path = join(preparedDirectory(directory), RECORD_FILE);
   try {
     return readJsonFile(path, PREPARED_JSON)?.record ?? HALF_MADE;
   } catch (error) {
@@ -83,17 +83,17 @@ export function readPrepared(folder: string): PreparedRecord | string {
 }
 
 /** From where etcd's log can be read, if the directory was prepared. */
-export function preparedBookmark(folder: string): LogBookmark | undefined {
-  const record = readPrepared(folder);
+export function preparedBookmark(directory: string): LogBookmark | undefined {
+  const record = readPrepared(directory);
   return typeof record === "string" ? undefined : record.bookmark;
 }
 
 /** Decides whether the prepared data belong to what etcd has now. Changes nothing, and reads no keys. */
-export function judgePrepared(folder: string, etcd: EtcdFolder): PreparedVerdict {
-  if (!existsSync(preparedDirectory(folder))) return { kind: "none" };
-  const record = readPrepared(folder);
+export function judgePrepared(directory: string, etcd: EtcdDirectory): PreparedVerdict {
+  if (!existsSync(preparedDirectory(directory))) return { kind: "none" };
+  const record = readPrepared(directory);
   if (typeof record === "string") return { kind: "unusable", why: record };
-  const why = ownerProblem(record, etcd) ?? fileProblem(folder, record) ?? historyProblem(record, etcd);
+  const why = ownerProblem(record, etcd) ?? fileProblem(directory, record) ?? historyProblem(record, etcd);
   if (why !== undefined) return { kind: "unusable", why };
   return { kind: record.progress.wholeAt === undefined ? "half-made" : "usable", record };
 }
@@ -107,15 +107,15 @@ export function whyUnusable(error: unknown): string {
 
 function ownerProblem(
   { bookmark: { memberId, clusterId } }: PreparedRecord,
-  etcd: EtcdFolder,
+  etcd: EtcdDirectory,
 ): string | undefined {
   if (clusterId !== hexId(etcd.clusterId)) return `they are of another cluster, ${clusterId}`;
   return memberId === hexId(etcd.memberId) ? undefined : `they are of another member, ${memberId}`;
 }
 
-function fileProblem(folder: string, { files, isClosed }: PreparedRecord): string | undefined {
+function fileProblem(directory: string, { files, isClosed }: PreparedRecord): string | undefined {
   for (const [name, stamp] of Object.entries(files)) {
-    const actual = fileStamp(join(preparedDirectory(folder), "state", name));
+    const actual = fileStamp(join(preparedDirectory(directory), "state", name));
     if (actual === undefined && isClosed) return `they are corrupt: state/${name} is missing`;
     if (actual !== undefined && actual !== stamp)
       return `they are corrupt, or were copied: state/${name} has changed`;
@@ -124,7 +124,7 @@ function fileProblem(folder: string, { files, isClosed }: PreparedRecord): strin
 }
 
 /** A restored cluster has the ids of the former one, so only its log or its rows tell it apart. */
-function historyProblem({ bookmark, progress }: PreparedRecord, etcd: EtcdFolder): string | undefined {
+function historyProblem({ bookmark, progress }: PreparedRecord, etcd: EtcdDirectory): string | undefined {
   const relation = etcd.withStore((store) => relationOf(progress, store));
   if (relation === "other") return OTHER_HISTORY;
   if (etcd.hasBookmark(bookmark)) return undefined;

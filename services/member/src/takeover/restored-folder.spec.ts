@@ -2,22 +2,22 @@ import { cpSync, mkdtempSync, rmSync, writeFileSync, writeSync, openSync, closeS
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseReader, InputFile, writeRestoredDatabase } from "@quorate/etcd-data";
-import type { EtcdFolder } from "./etcd-folder";
-import { readEtcdFolder } from "./left-by-etcd";
+import type { EtcdDirectory } from "./etcd-folder";
+import { readEtcdDirectory } from "./left-by-etcd";
 import { KEEP_REVISIONS_FILE, needsJump } from "./restored-folder";
 
 describe("the revision of a directory of etcd", () => {
-  let folder: string;
-  beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "quorate-restored-"))));
-  afterEach(() => rmSync(folder, { recursive: true }));
+  let directory: string;
+  beforeEach(() => void (directory = mkdtempSync(join(tmpdir(), "quorate-restored-"))));
+  afterEach(() => rmSync(directory, { recursive: true }));
 
-  function folderWith(data: "restored" | "ran"): EtcdFolder {
-    cpSync(join(__dirname, "testdata", data), join(folder, "member"), { recursive: true });
-    return readEtcdFolder({ folder });
+  function directoryWith(data: "restored" | "ran"): EtcdDirectory {
+    cpSync(join(__dirname, "testdata", data), join(directory, "member"), { recursive: true });
+    return readEtcdDirectory({ directory });
   }
 
-  function bumped(): EtcdFolder {
-    const { databasePath, clusterId, memberId, members } = folderWith("restored");
+  function bumped(): EtcdDirectory {
+    const { databasePath, clusterId, memberId, members } = directoryWith("restored");
     using source = new InputFile(join(__dirname, "testdata", "restored", "snap", "db"));
     const file = openSync(databasePath, "w");
     const request = { clusterId, memberId, members: members.all, revisionBump: 1000 };
@@ -25,18 +25,18 @@ describe("the revision of a directory of etcd", () => {
       write: (offset, bytes) => void writeSync(file, bytes, 0, bytes.length, offset),
     });
     closeSync(file);
-    return readEtcdFolder({ folder });
+    return readEtcdDirectory({ directory });
   }
 
   it("jumps after a restore, unless that had --keep-revisions", () => {
-    const restored = folderWith("restored");
+    const restored = directoryWith("restored");
     expect(needsJump(restored)).toBe(true);
-    writeFileSync(join(folder, "member", KEEP_REVISIONS_FILE), "");
+    writeFileSync(join(directory, "member", KEEP_REVISIONS_FILE), "");
     expect(needsJump(restored)).toBe(false);
   });
 
   it("stays once etcd has served from it", () => {
-    expect(needsJump(folderWith("ran"))).toBe(false);
+    expect(needsJump(directoryWith("ran"))).toBe(false);
   });
 
   it("stays after --bump-revision, but not if the snapshot is of a cluster that was bumped earlier", () => {

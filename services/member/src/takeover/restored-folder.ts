@@ -3,21 +3,21 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { RESTORED_TERM } from "@quorate/lifecycle";
-import type { EtcdFolder } from "./etcd-folder";
+import type { EtcdDirectory } from "./etcd-folder";
 import { changeOf, type EtcdStore } from "./etcd-store";
 
 /** An empty file in `member`, which etcd ignores. Quorate's `etcdutl snapshot restore --keep-revisions` writes it. */
 export const KEEP_REVISIONS_FILE = "keep-revisions";
 
 /** Whether no etcd has served from the restored data. Once one has, its clients rely on the revisions, and a takeover continues them. */
-export function isUnusedRestore({ log }: EtcdFolder): boolean {
+export function isUnusedRestore({ log }: EtcdDirectory): boolean {
   return log.last?.term === RESTORED_TERM && log.snapshots.some(({ term }) => term === RESTORED_TERM);
 }
 
 /** Whether the new cluster must bump its revision: the restore has left the revision as it was, and nobody has asked to keep it. */
-export function needsJump(folder: EtcdFolder): boolean {
-  const isKept = existsSync(join(dirname(folder.places.snapshots), KEEP_REVISIONS_FILE));
-  return isUnusedRestore(folder) && !isKept && !folder.withStore(isJustBumped);
+export function needsJump(directory: EtcdDirectory): boolean {
+  const isKept = existsSync(join(dirname(directory.places.snapshots), KEEP_REVISIONS_FILE));
+  return isUnusedRestore(directory) && !isKept && !directory.withStore(isJustBumped);
 }
 
 /** `--bump-revision` adds a revision without a key, and schedules its compaction. If that is finished, an earlier restore has added it. */

@@ -8,7 +8,7 @@
 import { join } from "node:path";
 import { InputFile } from "@quorate/etcd-data";
 import { RESTORED_TERM } from "@quorate/lifecycle";
-import { changeRecord, hasTakenOver, isEtcdFolder, ownDirectoryIn, readRecord } from "@quorate/member-folder";
+import { changeRecord, hasTakenOver, isEtcdDirectory, ownDirectoryIn, readRecord } from "@quorate/member-folder";
 import { etcdPlaces, lastLogFile } from "./etcd-folder";
 import { writeInto } from "./stale-database";
 
@@ -26,12 +26,12 @@ export function isSeenRestore(databasePath: string): boolean {
  *
  * @throws A file can't be written.
  */
-export function markRestore(folder: string, walDir: string | undefined): void {
-  const nodeDir = join(ownDirectoryIn(folder), "member");
+export function markRestore(directory: string, walDir: string | undefined): void {
+  const nodeDir = join(ownDirectoryIn(directory), "member");
   if (readRecord(nodeDir).etcdRestore.isMarked === true) return;
-  const paths = etcdPlaces(folder, walDir);
-  const log = isEtcdFolder(folder) ? lastLogFile(paths) : undefined;
-  const entries = hasTakenOver(folder) ? [log?.last] : (log?.snapshots ?? []);
+  const paths = etcdPlaces(directory, walDir);
+  const log = isEtcdDirectory(directory) ? lastLogFile(paths) : undefined;
+  const entries = hasTakenOver(directory) ? [log?.last] : (log?.snapshots ?? []);
   const isRestored = entries.some((entry) => entry?.term === RESTORED_TERM);
   const writtenAt = isRestored
     ? writeInto(join(paths.snapshots, "db"), { offset: OFFSET, bytes: MARKER_TEXT })

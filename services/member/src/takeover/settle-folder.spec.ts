@@ -16,9 +16,9 @@ import { writeRecord, directoryIdOf, readMember, writeMember, memberDirectory } 
 import { continueCluster } from "@quorate/raft-node";
 import { ACTIVE_RECORD } from "@quorate/lifecycle";
 import { FRESH_ACCEPTOR, type Acceptor } from "./ballot";
-import { readEtcdFolder } from "./left-by-etcd";
+import { readEtcdDirectory } from "./left-by-etcd";
 import { markRestore } from "./seen-restore";
-import { settleFolder } from "./settle-folder";
+import { settleDirectory } from "./settle-folder";
 import { marksIn, markTakeover, removeMarks } from "./takeover-mark";
 import { writeTakeover } from "./takeover-record";
 
@@ -39,14 +39,14 @@ const HOUR_S = 3600;
 
 describe("a data directory at the start of a member", () => {
   let root: string;
-  let folder: string;
+  let directory: string;
   let warnings: string[];
-  const at = (...names: readonly string[]): string => join(folder, ...names);
+  const at = (...names: readonly string[]): string => join(directory, ...names);
 
   beforeEach(() => {
     root = mkdtempSync(join(tmpdir(), "quorate-folder-"));
-    folder = join(root, "data");
-    mkdirSync(folder);
+    directory = join(root, "data");
+    mkdirSync(directory);
     warnings = [];
   });
   afterEach(() => rmSync(root, { recursive: true }));
@@ -54,10 +54,10 @@ describe("a data directory at the start of a member", () => {
   /** @returns The label of the data that the member goes on with, or what it begins from. */
   async function start(initialClusterState = "new"): Promise<string> {
     const warn = (text: string, facts?: object): void => void warnings.push(text + JSON.stringify(facts));
-    await settleFolder({ folder, initialClusterState, forceNewCluster: false }, { logger: { warn } });
-    const dataDir = memberDirectory({ name: "m1", dataDir: folder });
+    await settleDirectory({ directory, initialClusterState, forceNewCluster: false }, { logger: { warn } });
+    const dataDir = memberDirectory({ name: "m1", dataDir: directory });
     if (readMember(dataDir) !== undefined) return labelIn(dataDir);
-    return dataDir === folder ? "no data" : "takeover";
+    return dataDir === directory ? "no data" : "takeover";
   }
 
   const labelIn = (dataDir: string): string => readFileSync(join(dataDir, "member", "raft", "label"), "utf8");
@@ -77,15 +77,15 @@ describe("a data directory at the start of a member", () => {
   }
 
   function beginTakeover(acceptor: Acceptor): void {
-    markTakeover(folder, at("quorate"));
-    writeTakeover(at("quorate"), { etcd: readEtcdFolder({ folder }).last, acceptor });
+    markTakeover(directory, at("quorate"));
+    writeTakeover(at("quorate"), { etcd: readEtcdDirectory({ directory }).last, acceptor });
     directoryIdOf(at("quorate", "member"));
   }
 
   async function takeOver(label: string): Promise<void> {
     beginTakeover(CHOSEN);
     writeRecord(at("quorate", "member"), { ...ACTIVE_RECORD, directoryId: label });
-    await writeData(at("quorate"), label, readEtcdFolder({ folder }).memberId);
+    await writeData(at("quorate"), label, readEtcdDirectory({ directory }).memberId);
   }
 
   /** The takeover was three hours ago, and the member was stopped `stopped` hours ago. */
@@ -99,9 +99,9 @@ describe("a data directory at the start of a member", () => {
     setAge(stopped, "quorate", "member", "raft", "label");
   }
 
-  function copyFolder(): void {
-    cpSync(folder, join(root, "copy"), { recursive: true });
-    folder = join(root, "copy");
+  function copyDirectory(): void {
+    cpSync(directory, join(root, "copy"), { recursive: true });
+    directory = join(root, "copy");
   }
 
   /** Puts there what `quorate restore` makes as `member`. */
@@ -119,13 +119,13 @@ describe("a data directory at the start of a member", () => {
 
   describe.each([
     ["was taken over", (): Promise<void> => (replace(), takeOver("first"))],
-    ["Quorate began", (): Promise<void> => writeData(folder, "first")],
+    ["Quorate began", (): Promise<void> => writeData(directory, "first")],
   ])("that %s", (_kind, prepare) => {
     beforeEach(prepare);
 
     it("goes on in silence, also as a copy with new times", async () => {
       expect(await start()).toBe("first");
-      copyFolder();
+      copyDirectory();
       expect(await start()).toBe("first");
       expect(warnings).toEqual([]);
     });
@@ -144,7 +144,7 @@ describe("a data directory at the start of a member", () => {
     it("serves a member/ of `quorate restore` under its own ids", async () => {
       await replaceByQuorate();
       expect(await start()).toBe("restored by Quorate");
-      expect(readMember(folder)).toMatchObject({
+      expect(readMember(directory)).toMatchObject({
         cluster: "other",
         clusterId: 8n,
         memberId: 9n,
@@ -195,7 +195,7 @@ describe("a data directory at the start of a member", () => {
     it("goes on if a backup of member/ is put back, and refuses a new restore, whatever their times", async () => {
       age();
       cpSync(at("member"), join(root, "before"), { recursive: true, preserveTimestamps: true });
-      markRestore(folder, undefined);
+      markRestore(directory, undefined);
       cpSync(at("member"), join(root, "after"), { recursive: true });
       for (const backup of ["before", "after"]) {
         remove("member");
@@ -242,7 +242,7 @@ describe("a data directory at the start of a member", () => {
 
     it.each<[string, () => void]>([
       ["as it is", () => undefined],
-      ["as a copy with new times", copyFolder],
+      ["as a copy with new times", copyDirectory],
       ["without member/, which its manual let operators delete", () => remove("member")],
       ["after a kill between the two marks", () => mkdirSync(at("member", "taken-over-first"))],
     ])("goes on %s, and follows member/ from then on", async (_how, change) => {

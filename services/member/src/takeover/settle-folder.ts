@@ -2,7 +2,7 @@
 import { existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
-import { FOLDER_CHANGE_TEXTS, type Identity } from "@quorate/lifecycle";
+import { DIRECTORY_CHANGE_TEXTS, type Identity } from "@quorate/lifecycle";
 import {
   hasBegun,
   LOG_DIRECTORY,
@@ -16,15 +16,15 @@ import {
   writeMember,
   hasTakenOver,
   INSIDE_ETCD,
-  isEtcdFolder,
+  isEtcdDirectory,
   ownDirectoryIn,
 } from "@quorate/member-folder";
 import { repairOverlaidData, storedIdentityOf } from "@quorate/raft-node";
 import { StorageLockedError, StorageFormatError } from "@quorate/storage";
 import type { Logger } from "@quorate/telemetry";
 import { lockHolder } from "../folder/lock-holder";
-import { contentsOf, problemTextIn, verdictOn, type FolderOptions } from "./folder-facts";
-import { readEtcdFolder } from "./left-by-etcd";
+import { contentsOf, problemTextIn, verdictOn, type MemberDirectoryOptions } from "./folder-facts";
+import { readEtcdDirectory } from "./left-by-etcd";
 import { takeoverMarkOf, marksIn, markTakeover, removeMarks } from "./takeover-mark";
 
 interface Dependencies {
@@ -38,47 +38,47 @@ interface Dependencies {
  * @throws {StorageLockedError} A running member uses the directory.
  * @throws {StoredMemberError} The operator must decide which data count.
  */
-export async function settleFolder(
-  options: FolderOptions & { readonly autoHeal?: boolean },
+export async function settleDirectory(
+  options: MemberDirectoryOptions & { readonly autoHeal?: boolean },
   { logger }: Dependencies,
 ): Promise<void> {
-  const { folder } = options;
-  const member = join(folder, "member");
-  const dataDir = join(folder, INSIDE_ETCD);
-  for (const candidate of [folder, dataDir]) assertNotInUse(candidate);
-  if (options.autoHeal === true && !hasTakenOver(folder)) quarantineCorruptIdentity(folder, { logger });
+  const { directory } = options;
+  const member = join(directory, "member");
+  const dataDir = join(directory, INSIDE_ETCD);
+  for (const candidate of [directory, dataDir]) assertNotInUse(candidate);
+  if (options.autoHeal === true && !hasTakenOver(directory)) quarantineCorruptIdentity(directory, { logger });
   const verdict = verdictOn(options);
   if (verdict.kind === "refused") {
     // Whoever moves `member` away after this refusal has chosen the data of Quorate.
     if (verdict.problem.kind === "diverged") removeMarks(dataDir);
-    throw new StoredMemberError(problemTextIn(folder, verdict.problem));
+    throw new StoredMemberError(problemTextIn(directory, verdict.problem));
   }
-  if (verdict.kind === "ignored") quarantineIgnored(folder, { logger });
+  if (verdict.kind === "ignored") quarantineIgnored(directory, { logger });
   if (verdict.kind === "outdated")
-    await quarantineFormer(options, FOLDER_CHANGE_TEXTS[verdict.change], { logger });
-  const wasRestoredFromQuarantine = !hasTakenOver(folder) && restoreFromQuarantine(folder, { logger });
+    await quarantineFormer(options, DIRECTORY_CHANGE_TEXTS[verdict.change], { logger });
+  const wasRestoredFromQuarantine = !hasTakenOver(directory) && restoreFromQuarantine(directory, { logger });
   // etcd may have run on that `member` meanwhile.
-  if (wasRestoredFromQuarantine) return settleFolder(options, { logger });
-  repairOverlaidData(join(ownDirectoryIn(folder), "member"), logger);
-  if (hasTakenOver(folder)) {
+  if (wasRestoredFromQuarantine) return settleDirectory(options, { logger });
+  repairOverlaidData(join(ownDirectoryIn(directory), "member"), logger);
+  if (hasTakenOver(directory)) {
     // This also gives `member` back to a directory in which it was deleted to free the disk, so that it can be removed or replaced.
-    return tryToMark(folder, { logger });
+    return tryToMark(directory, { logger });
   }
-  if (contentsOf(folder) === "nothing") removeMarks(member);
-  if (contentsOf(folder) === "quorate" && isEtcdFolder(folder))
+  if (contentsOf(directory) === "nothing") removeMarks(member);
+  if (contentsOf(directory) === "quorate" && isEtcdDirectory(directory))
     logger.warn(
       "etcd has run in this directory, without the data of Quorate. What clients wrote to it is not in this cluster. To read those writes, move snap " +
         "and wal into the directory member of a new directory, and start etcd there. Otherwise delete snap and wal",
       { snap: join(member, "snap"), wal: options.walDir ?? join(member, "wal") },
     );
-  if (hasBegun(member) && readMember(folder) === undefined)
-    await writeMember(folder, await readIdentityFromData(member));
+  if (hasBegun(member) && readMember(directory) === undefined)
+    await writeMember(directory, await readIdentityFromData(member));
 }
 
 /** Writes the takeover markers, and only warns if that fails. A member must also start on a full disk, or if it may only read etcd's files. */
-export function tryToMark(folder: string, { logger }: Dependencies): void {
+export function tryToMark(directory: string, { logger }: Dependencies): void {
   try {
-    markTakeover(folder, join(folder, INSIDE_ETCD));
+    markTakeover(directory, join(directory, INSIDE_ETCD));
   } catch (error) {
     const { syscall, message } = error as NodeJS.ErrnoException;
     if (syscall === undefined) throw error;
@@ -92,22 +92,22 @@ export function tryToMark(folder: string, { logger }: Dependencies): void {
 }
 
 async function quarantineFormer(
-  options: FolderOptions,
+  options: MemberDirectoryOptions,
   why: string,
   { logger }: Dependencies,
 ): Promise<void> {
-  const { folder } = options;
-  const member = join(folder, "member");
-  const dataDir = join(folder, INSIDE_ETCD);
-  const contents = contentsOf(folder);
+  const { directory } = options;
+  const member = join(directory, "member");
+  const dataDir = join(directory, INSIDE_ETCD);
+  const contents = contentsOf(directory);
   // New data that can't be read are refused before anything is changed.
-  if (contents === "etcd") readEtcdFolder(options);
+  if (contents === "etcd") readEtcdDirectory(options);
   const newIdentity = contents === "quorate" ? await readIdentityFromData(member) : undefined;
-  const quarantinePath = nextFormerPath(folder);
-  if (hasTakenOver(folder)) {
+  const quarantinePath = nextFormerPath(directory);
+  if (hasTakenOver(directory)) {
     const marker = takeoverMarkOf(dataDir);
     if (marker !== undefined) removeMarks(member, [marker]);
-    move(folder, dataDir, quarantinePath);
+    move(directory, dataDir, quarantinePath);
     logger.warn(
       `${why}, so the former data of this member are quarantined. Delete them when you need them no more`,
       { aside: quarantinePath },
@@ -117,30 +117,30 @@ async function quarantineFormer(
     return;
   }
   // Only the anchor is that of another member, which the start will report.
-  const stored = readMember(folder)!;
+  const stored = readMember(directory)!;
   if (newIdentity?.memberId === stored.memberId && newIdentity.clusterId === stored.clusterId) return;
   // After a takeover the broker's files are in Quorate's directory.
-  moveInto(quarantinePath, folder, contents === "etcd" ? ["broker", MEMBER_FILE] : [MEMBER_FILE]);
+  moveInto(quarantinePath, directory, contents === "etcd" ? ["broker", MEMBER_FILE] : [MEMBER_FILE]);
   logger.warn(`${why}, and the former data with it. The former identity of this member is quarantined`, {
     aside: quarantinePath,
   });
 }
 
 /** Quarantines a corrupt `member.json`. The data say who the member is, so the file is then recreated from them. */
-function quarantineCorruptIdentity(folder: string, { logger }: Dependencies): void {
+function quarantineCorruptIdentity(directory: string, { logger }: Dependencies): void {
   try {
-    readMember(folder);
+    readMember(directory);
   } catch (error) {
     if (error instanceof StorageFormatError) throw error; // a newer build wrote it
-    const quarantinePath = nextFormerPath(folder);
-    moveInto(quarantinePath, folder, [MEMBER_FILE]);
+    const quarantinePath = nextFormerPath(directory);
+    moveInto(quarantinePath, directory, [MEMBER_FILE]);
     logger.warn(`healing: the corrupt ${MEMBER_FILE} is quarantined`, { path: quarantinePath, error });
   }
 }
 
-function quarantineIgnored(folder: string, { logger }: Dependencies): void {
-  const quarantinePath = nextFormerPath(folder);
-  move(folder, join(folder, "member"), quarantinePath);
+function quarantineIgnored(directory: string, { logger }: Dependencies): void {
+  const quarantinePath = nextFormerPath(directory);
+  move(directory, join(directory, "member"), quarantinePath);
   logger.warn(
     "member/ was replaced, but this member has gone on with the former data since. These stay in use, and that directory is quarantined. " +
       "To serve it, put it in the place of member/ again",
@@ -149,17 +149,17 @@ function quarantineIgnored(folder: string, { logger }: Dependencies): void {
 }
 
 /** Brings quarantined data back into use if the `member` that they were taken over from is put back. That directory stands for all writes since the takeover too. */
-function restoreFromQuarantine(folder: string, { logger }: Dependencies): boolean {
-  const markers = marksIn(join(folder, "member"));
+function restoreFromQuarantine(directory: string, { logger }: Dependencies): boolean {
+  const markers = marksIn(join(directory, "member"));
   if (markers.length === 0) return false;
-  const from = asideNames(folder, FORMER_PREFIX)
-    .map((name) => join(folder, name))
+  const from = asideNames(directory, FORMER_PREFIX)
+    .map((name) => join(directory, name))
     .find((candidate) => markers.some((marker) => marker === takeoverMarkOf(candidate)));
   if (from === undefined) return false;
   assertNotInUse(from);
-  const dataDir = join(folder, INSIDE_ETCD);
-  if (existsSync(dataDir)) move(folder, dataDir, nextFormerPath(folder));
-  move(folder, from, dataDir);
+  const dataDir = join(directory, INSIDE_ETCD);
+  if (existsSync(dataDir)) move(directory, dataDir, nextFormerPath(directory));
+  move(directory, from, dataDir);
   logger.warn("an earlier member/ is back, so the data that were quarantined with it are in use again", {
     from,
   });
@@ -183,11 +183,11 @@ function assertNotInUse(dataDir: string): void {
   );
 }
 
-function nextFormerPath(folder: string): string {
-  return join(folder, freeFormerName(folder));
+function nextFormerPath(directory: string): string {
+  return join(directory, freeFormerName(directory));
 }
 
-function move(folder: string, from: string, to: string): void {
+function move(directory: string, from: string, to: string): void {
   renameSync(from, to);
-  syncDirectory(folder);
+  syncDirectory(directory);
 }

@@ -27,13 +27,13 @@ export function takeoverMarkOf(dataDir: string): string | undefined {
 }
 
 /** Writes both markers. That in `member` comes first, because a marker in `dataDir` alone means that `member` was replaced. */
-export function markTakeover(folder: string, dataDir: string): void {
+export function markTakeover(directory: string, dataDir: string): void {
   const marker = takeoverMarkOf(dataDir) ?? PREFIX + randomUUID();
-  for (const parent of [join(folder, "member"), dataDir]) {
+  for (const parent of [join(directory, "member"), dataDir]) {
     if (existsSync(join(parent, marker))) continue;
     mkdirSync(join(parent, marker), { recursive: true, mode: 0o700 });
     syncDirectory(parent);
-    syncDirectory(folder);
+    syncDirectory(directory);
   }
 }
 

@@ -17,7 +17,7 @@ import {
   type Report,
 } from "./ballot";
 import { Conversion, type ConvertedState } from "./convert";
-import type { EtcdFolder } from "./etcd-folder";
+import type { EtcdDirectory } from "./etcd-folder";
 import { nameOf } from "./etcd-members";
 import { Handovers, type HandoverDependencies, type Offered } from "./handover";
 import { isUnusedRestore } from "./restored-folder";
@@ -28,7 +28,7 @@ export interface TakeoverOptions {
   readonly name: string;
   /** Name of the cluster. */
   readonly cluster: string;
-  readonly folder: EtcdFolder;
+  readonly directory: EtcdDirectory;
   /** Quorate's directory inside the directory of etcd. */
   readonly dataDir: string;
   /** The raft-node's directory in it. */
@@ -91,7 +91,7 @@ const WAIT_LOG_INTERVAL_MS = 30_000;
  * Each step is on disk before the next one, so a member that ends at any point goes on from there.
  */
 export class Takeover {
-  readonly #folder: EtcdFolder;
+  readonly #directory: EtcdDirectory;
   readonly #directoryId: string;
   readonly #restoredRevision: number | undefined;
   #record: TakeoverRecord;
@@ -102,12 +102,12 @@ export class Takeover {
     private readonly options: TakeoverOptions,
     private readonly dependencies: TakeoverDependencies,
   ) {
-    const { folder, dataDir, nodeDir } = options;
-    this.#folder = folder;
-    this.#restoredRevision = isUnusedRestore(folder)
-      ? folder.withStore(({ revision }) => revision)
+    const { directory, dataDir, nodeDir } = options;
+    this.#directory = directory;
+    this.#restoredRevision = isUnusedRestore(directory)
+      ? directory.withStore(({ revision }) => revision)
       : undefined;
-    this.#record = readTakeover(dataDir) ?? beginTakeover(dataDir, folder.last);
+    this.#record = readTakeover(dataDir) ?? beginTakeover(dataDir, directory.last);
     // Its log is gone. What is left of its state may be the only copy, and a conversion would replace it.
     if (readRecord(nodeDir).membership.state === "active") throw this.#lostDataError();
     this.#directoryId = directoryIdOf(nodeDir);
@@ -115,7 +115,7 @@ export class Takeover {
 
   /** @throws {StoredMemberError} This member must not start. */
   async run(): Promise<void> {
-    const { memberId, clusterId, members } = this.#folder;
+    const { memberId, clusterId, members } = this.#directory;
     await using conversion = new Conversion(this.options, this.dependencies);
     const others = members.all.map(({ id }) => id).filter((id) => id !== memberId);
     if (others.length === 0 || this.options.isAlone === true) {
@@ -159,7 +159,7 @@ export class Takeover {
   }
 
   get #report(): Report {
-    const { memberId, last, voters } = this.#folder;
+    const { memberId, last, voters } = this.#directory;
     return {
       memberId,
       directoryId: this.#directoryId,
@@ -193,7 +193,7 @@ export class Takeover {
   async #choose(responses: ResponsesByMember, broadcast: (question: BallotQuestion) => Promise<ResponsesByMember>): Promise<void> {
     const reports = [this.#report, ...reportsIn(responses)];
     if (areRestoredApart(reports)) return;
-    const { memberId: source } = this.#folder;
+    const { memberId: source } = this.#directory;
     // If all others are empty, nobody else can be chosen. And a restore has no writes that only a majority would have.
     if (this.#restoredRevision !== undefined && responses.values().every(({ kind }) => kind === "empty"))
       return this.#saveChoice({ source, directories: new Map([[source, this.#directoryId]]) });
@@ -211,14 +211,14 @@ export class Takeover {
    * run: an empty member that has forgotten its votes and entries could make the cluster lose writes.
    */
   async #mayJoin(responses: ResponsesByMember, { cluster }: Connection): Promise<boolean> {
-    const { memberId, clusterId } = this.#folder;
+    const { memberId, clusterId } = this.#directory;
     const running = [...responses].flatMap(([id, response]) =>
       response.kind === "running" ? [{ id, ...response }] : [],
     );
     const foreignMember = running.find((other) => other.clusterId !== undefined && other.clusterId !== clusterId);
     if (foreignMember !== undefined)
       throw new StoredMemberError(
-        `Cannot take over the data of ${String(this.#folder)}: ${this.#nameOf(foreignMember.id)} runs in the cluster ` +
+        `Cannot take over the data of ${String(this.#directory)}: ${this.#nameOf(foreignMember.id)} runs in the cluster ` +
           `${hexId(foreignMember.clusterId!)}. If that was made with --force-new-cluster, add this member again. Otherwise give each cluster an --initial-cluster-token of its own.`,
       );
     if (running.length === 0) return false;
@@ -244,19 +244,19 @@ export class Takeover {
   }
 
   async #runAsSource(conversion: Conversion): Promise<Offered> {
-    const folder = this.#folder;
+    const directory = this.#directory;
     this.dependencies.logger.info("taking over the data of etcd", {
-      member: hexId(folder.memberId),
-      cluster: hexId(folder.clusterId),
-      index: folder.last.index,
-      entriesBehindDatabase: folder.behindDatabase.length,
+      member: hexId(directory.memberId),
+      cluster: hexId(directory.clusterId),
+      index: directory.last.index,
+      entriesBehindDatabase: directory.behindDatabase.length,
       into: this.options.dataDir,
     });
     const { directories } = this.#choice!;
     const state = await conversion.asSource();
     await this.#begin(state, directories);
     const entriesAfter: Offered["entriesAfter"] = (index) => {
-      const log = folder.logAfter(index, HANDOVER_FILES_MAX);
+      const log = directory.logAfter(index, HANDOVER_FILES_MAX);
       return log?.changes(log.after(index));
     };
     return { hash: state.hash, rows: state.rows, directories, entriesAfter };
@@ -319,7 +319,7 @@ export class Takeover {
           `revision ${this.#restoredRevision}. ${remedyText({ kind: "choose-restore" })}`,
       );
     if (state === undefined) return `their hash differs from that of ${this.#nameOf(source)}`;
-    if (!state.membership.members.some(({ id }) => id === this.#folder.memberId))
+    if (!state.membership.members.some(({ id }) => id === this.#directory.memberId))
       return `${this.#nameOf(source)} doesn't know this member`;
     this.dependencies.logger.info(
       `this member uses its own copy, whose hash is that of ${this.#nameOf(source)}`,
@@ -335,7 +335,7 @@ export class Takeover {
     directories: Choice["directories"],
   ): Promise<void> {
     const { nodeDir, cluster, name } = this.options;
-    const { memberId, clusterId } = this.#folder;
+    const { memberId, clusterId } = this.#directory;
     const { index, term, revision, effectHash } = position;
     await continueCluster(nodeDir, {
       cluster,
@@ -359,7 +359,7 @@ export class Takeover {
 
   #lostDataError(): StoredMemberError {
     const { name, dataDir } = this.options;
-    const { memberId } = this.#folder;
+    const { memberId } = this.#directory;
     return new StoredMemberError(
       `Cannot start ${name} from the data of etcd: the cluster has gone on without them, and this member has taken part, but its newer data in ` +
         `${dataDir} are gone. The others serve without it. Remove it from the cluster (\`etcdctl member remove ${hexId(memberId)}\`), add it ` +
@@ -405,8 +405,8 @@ export class Takeover {
 
   #nameOf(id: bigint): string {
     // Restored data have no names.
-    if (id === this.#folder.memberId) return this.options.name;
-    return nameOf(this.#folder.members.all.find((member) => member.id === id) ?? { id, name: "" });
+    if (id === this.#directory.memberId) return this.options.name;
+    return nameOf(this.#directory.members.all.find((member) => member.id === id) ?? { id, name: "" });
   }
 }
 

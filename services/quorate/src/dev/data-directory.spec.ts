@@ -6,16 +6,16 @@ import { markInitialized, openDataDirectory } from "./data-directory";
 const anything = { cluster: undefined, members: undefined };
 
 describe("openDataDirectory", () => {
-  let folder: string;
+  let directory: string;
 
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "quorate-data-"));
+    directory = mkdtempSync(join(tmpdir(), "quorate-data-"));
   });
 
-  afterEach(() => rmSync(folder, { recursive: true, force: true }));
+  afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
   const open = (fresh: boolean): ReturnType<typeof openDataDirectory> =>
-    openDataDirectory({ ...anything, dataDir: join(folder, "dev"), fresh });
+    openDataDirectory({ ...anything, dataDir: join(directory, "dev"), fresh });
 
   it("creates ids once and keeps them", () => {
     const first = open(false);
@@ -25,33 +25,33 @@ describe("openDataDirectory", () => {
 
   it("remembers that the cluster has worked", () => {
     open(false);
-    markInitialized(join(folder, "dev"));
+    markInitialized(join(directory, "dev"));
     expect(open(false).initialized).toBe(true);
   });
 
   it("deletes the old data and creates new ids with --fresh", () => {
     const first = open(false);
-    mkdirSync(join(folder, "dev", "n1"));
+    mkdirSync(join(directory, "dev", "n1"));
     const second = open(true);
     expect(second.clusterId).not.toBe(first.clusterId);
-    expect(existsSync(join(folder, "dev", "n1"))).toBe(false);
+    expect(existsSync(join(directory, "dev", "n1"))).toBe(false);
   });
 
   it.each([true, false])("changes nothing in a directory with other files (fresh: %p)", (fresh) => {
-    mkdirSync(join(folder, "dev"));
-    const otherFile = join(folder, "dev", "thesis.txt");
+    mkdirSync(join(directory, "dev"));
+    const otherFile = join(directory, "dev", "thesis.txt");
     writeFileSync(otherFile, "years of work");
     expect(() => open(fresh)).toThrow(/Choose another --data-dir/);
     expect(existsSync(otherFile)).toBe(true);
   });
 
   it("accepts an empty directory, and the root of an empty volume", () => {
-    mkdirSync(join(folder, "dev"));
+    mkdirSync(join(directory, "dev"));
     expect(open(true).members).toHaveLength(3);
-    rmSync(join(folder, "dev"), { recursive: true });
-    mkdirSync(join(folder, "dev", "lost+found"), { recursive: true });
+    rmSync(join(directory, "dev"), { recursive: true });
+    mkdirSync(join(directory, "dev", "lost+found"), { recursive: true });
     expect(open(false).members).toHaveLength(3);
     open(true);
-    expect(existsSync(join(folder, "dev", "lost+found"))).toBe(true);
+    expect(existsSync(join(directory, "dev", "lost+found"))).toBe(true);
   });
 });

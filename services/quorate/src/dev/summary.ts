@@ -28,14 +28,14 @@ export interface SummaryOptions {
 /** Returns the text that is printed once the cluster works. */
 export function summary(options: SummaryOptions): string {
   const { cluster, dataDir, clientUrls, processes, detached, hasEtcdctl } = options;
-  const folder = shownPath(dataDir);
+  const directory = shownPath(dataDir);
   const endpoints = clientUrls.map((url) => new URL(url).host).join(",");
   const advice = voterCountAdvice(
     processes.filter(({ service }) => service === "raft-node").length,
     options.hasWitness,
   );
   return [
-    `Cluster "${cluster}" is ready. Its data is in ${folder}, its logs in ${folder}/logs.`,
+    `Cluster "${cluster}" is ready. Its data is in ${directory}, its logs in ${directory}/logs.`,
     processTable(processes),
     ...(advice === undefined ? [] : [`Note: ${advice.text}. ${advice.remedy}`]),
     ...clientUrls.slice(0, 1).map((url) => `See it in a browser: ${url}`),

@@ -15,7 +15,7 @@ import {
   type Health,
 } from "./endpoint-output";
 import type { EtcdctlFlags } from "./etcdctl-flags";
-import { NO_DEFRAG_OF_FOLDERS } from "./needless-commands";
+import { NO_DEFRAG_OF_DIRECTORIES } from "./needless-commands";
 import { accessOf, EndpointError, SingleEndpoint, type EndpointAccess } from "./single-endpoint";
 import { wholeNumber } from "../terminal/whole-number";
 
@@ -49,7 +49,7 @@ export function defragCommand(): Command {
     .description("free the unused space of each member at --endpoints")
     .addOption(new Option("--data-dir <dir>").hideHelp())
     .action((flags: MemberFlags) => {
-      if (flags.dataDir) throw new CommandError(NO_DEFRAG_OF_FOLDERS);
+      if (flags.dataDir) throw new CommandError(NO_DEFRAG_OF_DIRECTORIES);
       return defragment(flags);
     });
 }

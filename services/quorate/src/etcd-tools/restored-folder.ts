@@ -17,7 +17,7 @@ import { CommandError } from "../terminal/command-error";
  * @throws {CommandError} The directory is not empty.
  * @throws {DamagedDatabaseError}
  */
-export async function writeRestoredFolder(
+export async function writeRestoredDirectory(
   {
     dataDir,
     walDir,
@@ -34,10 +34,10 @@ export async function writeRestoredFolder(
     if (existsSync(path)) throw new CommandError(`wal-dir "${path}" exists. Choose another --wal-dir.`);
   const createdDirectories: string[] = [];
   try {
-    for (const folder of [join(member, "snap"), `${wal}.tmp`]) {
-      const topmost = mkdirSync(folder, { recursive: true, mode: 0o700 }) ?? folder;
+    for (const directory of [join(member, "snap"), `${wal}.tmp`]) {
+      const topmost = mkdirSync(directory, { recursive: true, mode: 0o700 }) ?? directory;
       createdDirectories.push(topmost);
-      for (let created = folder; created !== dirname(topmost); created = dirname(created)) syncDirectory(dirname(created));
+      for (let created = directory; created !== dirname(topmost); created = dirname(created)) syncDirectory(dirname(created));
     }
     if (keepRevisions === true) {
       writeFileSync(join(member, KEEP_REVISIONS_FILE), "", { mode: 0o600 });
@@ -45,7 +45,7 @@ export async function writeRestoredFolder(
     }
     await writeDataFiles(join(member, "snap"), wal, reader, request);
   } catch (error) {
-    for (const folder of createdDirectories) rmSync(folder, { recursive: true, force: true });
+    for (const directory of createdDirectories) rmSync(directory, { recursive: true, force: true });
     throw error;
   }
 }
@@ -59,11 +59,11 @@ async function writeDataFiles(
 ): Promise<void> {
   const { log, snapshot } = firstLog(request);
   const newLog = `${wal}.tmp`;
-  for (const [folder, { name, bytes }] of [
+  for (const [directory, { name, bytes }] of [
     [snap, snapshot],
     [newLog, log],
   ] as const) {
-    writeFileSync(join(folder, name), bytes, { mode: 0o600, flush: true });
+    writeFileSync(join(directory, name), bytes, { mode: 0o600, flush: true });
   }
   await using database = await open(join(snap, "db"), "wx", 0o600);
   writeRestoredDatabase(reader, request, {
@@ -73,7 +73,7 @@ async function writeDataFiles(
     },
   });
   await database.sync();
-  for (const folder of [snap, newLog]) syncDirectory(folder);
+  for (const directory of [snap, newLog]) syncDirectory(directory);
   renameSync(newLog, wal);
   syncDirectory(dirname(wal));
 }

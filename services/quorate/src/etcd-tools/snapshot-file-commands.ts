@@ -15,7 +15,7 @@ import type { OutputFlags } from "../connection/cluster-command";
 import { parseOutputFormat } from "../output/output-format";
 import { CommandError, usageError } from "../terminal/command-error";
 import { renderFileHash, renderSnapshotStatus } from "./etcdctl-output";
-import { writeRestoredFolder } from "./restored-folder";
+import { writeRestoredDirectory } from "./restored-folder";
 import { wholeNumber } from "../terminal/whole-number";
 
 interface RestoreFlags extends StaleFlags {
@@ -94,7 +94,7 @@ export function snapshotRestoreCommand(): Command {
       if (flags.skipHashCheck !== true) checkSnapshotDigest(file);
       const dataDir = flags.dataDir || `${flags.name}.etcd`;
       await withDatabase(file, flags, (reader) =>
-        writeRestoredFolder({ ...flags, dataDir }, reader, request),
+        writeRestoredDirectory({ ...flags, dataDir }, reader, request),
       );
     });
 }

@@ -20,7 +20,7 @@ describe("the name of the command in hints", () => {
     ["in a checkout that is not on the path", checkout, { PATH: "" }, "npx quorate"],
     ["of a package", join(root, "installed"), { PATH: "" }, "quorate"],
     ["of a package, with npx", join(root, "installed"), { npm_command: "exec" }, "npx quorate"],
-  ])("%s", (_title, folder, env, expected) => {
-    expect(commandName({ env, root: folder })).toBe(expected);
+  ])("%s", (_title, directory, env, expected) => {
+    expect(commandName({ env, root: directory })).toBe(expected);
   });
 });

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { findProgram, searchedFolders } from "@quorate/programs";
+import { findProgram, searchedDirectories } from "@quorate/programs";
 import { wordBytes } from "./word-bytes";
 
 export interface CommandPlace {
@@ -17,7 +17,7 @@ export function commandName({ env, root }: CommandPlace = { env: process.env, ro
   const isCheckout = existsSync(join(root, "tsconfig.base.json"));
   if (!isCheckout) return "quorate";
   if (env.npm_lifecycle_event !== undefined) return "npm run -s quorate --";
-  return findProgram("quorate", searchedFolders(env.PATH)) === undefined ? "npx quorate" : "quorate";
+  return findProgram("quorate", searchedDirectories(env.PATH)) === undefined ? "npx quorate" : "quorate";
 }
 
 /** This program is in `services/quorate/bin` or `services/quorate/dist`. */

@@ -17,17 +17,17 @@ const CHECK_MS = 1000;
 /**
  * Returns how many voters the cluster had before its recovery, or `undefined` unless the cluster with this id waits for voters.
  *
- * @param folder The `--data-dir`.
+ * @param directory The `--data-dir`.
  */
-export function readExpectedVoters(folder: string, clusterId: bigint | undefined): number | undefined {
+export function readExpectedVoters(directory: string, clusterId: bigint | undefined): number | undefined {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start, or in a command
-  const stored = readJsonFileIfWhole(join(folder, FILE), VOTERS_JSON);
+  const stored = readJsonFileIfWhole(join(directory, FILE), VOTERS_JSON);
   return stored?.clusterIds.some((id) => id === clusterId) === true ? stored.voters : undefined;
 }
 
-export function writeExpectedVoters(folder: string, clusterIds: bigint[], voters: number): void {
+export function writeExpectedVoters(directory: string, clusterIds: bigint[], voters: number): void {
   // eslint-disable-next-line quorate/no-blocking-calls -- in a command
-  writeJsonFile(join(folder, FILE), VOTERS_JSON, { clusterIds, voters });
+  writeJsonFile(join(directory, FILE), VOTERS_JSON, { clusterIds, voters });
 }
 
 /** Polls the expected-voters file of a running member, and removes it once the voters are back. */
@@ -38,10 +38,10 @@ export class ExpectedVoters implements Disposable {
 
   /** @param voters Their number, or `undefined` while the member's state still lists those from before the recovery. */
   constructor(
-    private readonly options: { readonly folder: string; readonly clusterId: bigint },
+    private readonly options: { readonly directory: string; readonly clusterId: bigint },
     private readonly dependencies: { readonly clock: Clock; readonly voters: () => number | undefined },
   ) {
-    this.#expected = readExpectedVoters(options.folder, options.clusterId);
+    this.#expected = readExpectedVoters(options.directory, options.clusterId);
     if (this.#expected !== undefined)
       this.#timer = everyBeat(dependencies.clock, CHECK_MS, () => void this.#check());
   }
@@ -59,7 +59,7 @@ export class ExpectedVoters implements Disposable {
   async #check(): Promise<void> {
     if (this.#isChecking) return;
     this.#isChecking = true;
-    const path = join(this.options.folder, FILE);
+    const path = join(this.options.directory, FILE);
     try {
       const stored = parseStoredJson(await readFile(path, "utf8"), VOTERS_JSON, path);
       // The file belongs to a later recovery.

@@ -38,15 +38,15 @@ describe("the backups that a member remembers", () => {
 });
 
 describe("their file", () => {
-  let folder: string;
-  beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "sources-"))));
-  afterEach(() => rmSync(folder, { recursive: true }));
+  let directory: string;
+  beforeEach(() => (directory = mkdtempSync(join(tmpdir(), "sources-"))));
+  afterEach(() => rmSync(directory, { recursive: true }));
 
   const run = async (cluster: string, ...reports: object[]) => {
-    const file = new SourcesFile({ folder, cluster }, undefined, new VirtualTime());
+    const file = new SourcesFile({ directory, cluster }, undefined, new VirtualTime());
     for (const one of reports) file.heard(JSON.stringify(one));
     await file[Symbol.asyncDispose]();
-    return readSources(folder).backups;
+    return readSources(directory).backups;
   };
 
   it("has the last report after a stop, and survives a run without an agent", async () => {
@@ -67,7 +67,7 @@ describe("their file", () => {
       fulls: ["20270101t000000z-5-full-00000000"],
     };
     const ask = async (cluster: string, ...told: object[]) => {
-      await using file = new SourcesFile({ folder, cluster }, undefined, new VirtualTime());
+      await using file = new SourcesFile({ directory, cluster }, undefined, new VirtualTime());
       for (const remember of told) file.targetsAfter(JSON.stringify({ remember }));
       return file.targetsAfter("{}");
     };
@@ -81,9 +81,9 @@ describe("their file", () => {
 
   it("is read as format 1 was written, and is not taken for empty if it is corrupt", () => {
     const backups = [{ agent: "a", target: "s3://b/p", cluster: "prod", revision: 3 }];
-    writeFileSync(join(folder, "sources.json"), JSON.stringify({ format: 1, backups }));
-    expect(readSources(folder).backups).toEqual(backups);
-    writeFileSync(join(folder, "sources.json"), "{");
-    expect(() => readSources(folder)).toThrow("JSON");
+    writeFileSync(join(directory, "sources.json"), JSON.stringify({ format: 1, backups }));
+    expect(readSources(directory).backups).toEqual(backups);
+    writeFileSync(join(directory, "sources.json"), "{");
+    expect(() => readSources(directory)).toThrow("JSON");
   });
 });

@@ -68,9 +68,9 @@ export type KnownSources = Readonly<z.infer<typeof SOURCES_JSON.schema>>;
 type AgentReport = z.infer<typeof AGENT_REPORT.schema>;
 
 /** @throws The file is unreadable, corrupt, or of a newer build. */
-export function readSources(folder: string): KnownSources {
+export function readSources(directory: string): KnownSources {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start, or in a command
-  return readJsonFile(join(folder, SOURCES_FILE), SOURCES_JSON) ?? { backups: [] };
+  return readJsonFile(join(directory, SOURCES_FILE), SOURCES_JSON) ?? { backups: [] };
 }
 
 /**
@@ -109,12 +109,12 @@ export class SourcesFile implements AsyncDisposable {
 
   /** @param witnessFiles The credential files with which this process opens a witness. */
   constructor(
-    private readonly options: { readonly folder: string; readonly cluster: string },
+    private readonly options: { readonly directory: string; readonly cluster: string },
     witnessFiles: S3Files | undefined,
     private readonly clock: Clock,
   ) {
     try {
-      this.#saved = readSources(options.folder);
+      this.#saved = readSources(options.directory);
     } catch {
       this.#saved = { backups: [] }; // the next report replaces the file
     }
@@ -183,7 +183,7 @@ export class SourcesFile implements AsyncDisposable {
     if (this.#saving !== undefined || isDeepStrictEqual(comparedPart(sources), comparedPart(this.#saved))) return;
     this.#savedAt = now;
     this.#saving = replaceFileAsync(
-      join(this.options.folder, SOURCES_FILE),
+      join(this.options.directory, SOURCES_FILE),
       storedJson(SOURCES_JSON, sources),
     ).then(
       () => {

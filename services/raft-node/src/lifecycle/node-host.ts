@@ -9,7 +9,7 @@ import {
   type QueryResponses,
   type Drawn,
   type Flags,
-  type Folder,
+  type DiskState,
   type MemberRecord,
   type Network,
   type QuarantinedPart,
@@ -25,7 +25,7 @@ import {
   hasBegun,
   isPlacingData,
   placeStagedData,
-  readNodeFolder,
+  readNodeDirectory,
   STAGED_DATA,
   SUCCESSION_FILE,
   recoverMember,
@@ -126,9 +126,9 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     return existsSoon(join(this.options.dataDir, SUCCESSION_FILE));
   }
 
-  folder(): Folder {
+  readDirectory(): DiskState {
     const { dataDir } = this.options;
-    return { ...readNodeFolder(dataDir), anchor: anchorOf(dataDir) };
+    return { ...readNodeDirectory(dataDir), anchor: anchorOf(dataDir) };
   }
 
   draw(): Drawn {

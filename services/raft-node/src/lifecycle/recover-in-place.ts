@@ -11,7 +11,7 @@ import {
 } from "@quorate/lifecycle";
 import {
   LOG_DIRECTORY,
-  readNodeFolder,
+  readNodeDirectory,
   readInPlaceOrder,
   removeInPlaceOrder,
   type DataPlace,
@@ -56,7 +56,7 @@ export async function recoverInPlace(
   return await continueLog(log, records, {
     readOrder: () => readInPlaceOrder(nodeDir),
     removeOrder: () => removeInPlaceOrder(nodeDir),
-    corruption: () => readNodeFolder(nodeDir).corruption,
+    corruption: () => readNodeDirectory(nodeDir).corruption,
     logEnd: ownerAndEndOf,
     reanchor: (...args) => reanchor(nodeDir, ...args),
   });

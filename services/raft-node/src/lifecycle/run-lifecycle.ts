@@ -9,7 +9,7 @@ import {
   type Drawn,
   type Facts,
   type Flags,
-  type Folder,
+  type DiskState,
   type MemberRecord,
   type Network,
   type QuarantinedPart,
@@ -29,7 +29,7 @@ import type { Logger } from "@quorate/telemetry";
 export interface LifecycleHost {
   flags(): Flags;
   /** Reads the state of the data directory, and changes nothing. */
-  folder(): Folder;
+  readDirectory(): DiskState;
   /** Returns new random values, such as ids. `decide` is pure and can't generate them itself. */
   draw(): Drawn;
   /** Performs a query of `decide`. Returns an object with the response under the query's name. */
@@ -99,10 +99,10 @@ export async function runLifecycle(
   for (;;) {
     const elapsedMs = clock.now() - startedAt;
     const flags = host.flags();
-    const folder = host.folder();
+    const directory = host.readDirectory();
     const step = decide({
       flags,
-      folder,
+      directory,
       network: host.network,
       heard: responses,
       met: [...seenMemberNames],
@@ -147,7 +147,7 @@ export async function runLifecycle(
         break;
       case "refuse":
         if (step.record !== undefined) await host.write(step.record);
-        throw new StartRefusedError(step.reason, flags, folder.path);
+        throw new StartRefusedError(step.reason, flags, directory.path);
       case "run":
         for (const warning of step.warnings) logger.warn(noteText(warning));
         return step;

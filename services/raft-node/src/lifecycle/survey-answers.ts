@@ -26,12 +26,12 @@ export type StoppedMemberSurvey = SurveyResponse & {
 export function surveyFromStatus(
   status: NodeStatus,
   record: MemberRecord,
-  folder: string | undefined,
+  directory: string | undefined,
 ): SurveyResponse & { readonly copy: FoundData } {
   const { memberId, clusterId, revision, lastTerm: term = status.term, lastIndex: index } = status;
   const members = status.members.map(withName);
   const name = members.find(({ id }) => id === memberId)?.name ?? hexId(memberId);
-  const where = folder === undefined ? "running on another machine or directory" : `running in ${folder}`;
+  const where = directory === undefined ? "running on another machine or directory" : `running in ${directory}`;
   const copy = {
     name,
     memberId,
@@ -42,7 +42,7 @@ export function surveyFromStatus(
     isLogShort: index < status.appliedIndex,
     last: { term, index },
     committed: { index: status.commitIndex, revision },
-    ...(folder !== undefined && { folder }),
+    ...(directory !== undefined && { directory }),
   };
   // A member whose log has lost its end can't help to elect a leader.
   return {
@@ -59,7 +59,7 @@ export function surveyFromStatus(
 export function surveyFromCopy(
   copy: CopyContents,
   record: MemberRecord,
-  location: Pick<FoundData, "where" | "folder" | "writtenAt">,
+  location: Pick<FoundData, "where" | "directory" | "writtenAt">,
 ): StoppedMemberSurvey {
   const { identity, last, committed, position, membership } = copy;
   const { configuration } = membership;

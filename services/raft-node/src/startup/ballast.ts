@@ -19,7 +19,7 @@ export interface BallastDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Returns how many bytes this process may still write to the file system of a directory. Default: asks the file system. */
-  readonly freeBytes?: (folder: string) => Promise<number>;
+  readonly freeBytes?: (directory: string) => Promise<number>;
 }
 
 /** How often free space is checked, in milliseconds. */
@@ -104,7 +104,7 @@ export class Ballast implements AsyncDisposable {
  */
 export function makeRoomAtStart(
   options: BallastOptions,
-  dependencies: { readonly logger: Logger; readonly freeBytes?: (folder: string) => number },
+  dependencies: { readonly logger: Logger; readonly freeBytes?: (directory: string) => number },
 ): void {
   const { dataDir, ballastBytes } = options;
   const path = join(dataDir, BALLAST_FILE);
@@ -137,7 +137,7 @@ function sizeOf(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 }
 
-async function freeBytes(folder: string): Promise<number> {
-  const { bavail, bsize } = await statfs(folder);
+async function freeBytes(directory: string): Promise<number> {
+  const { bavail, bsize } = await statfs(directory);
   return bavail * bsize;
 }

@@ -30,7 +30,7 @@ import type { ThreadPulse } from "../threads/thread-watch";
 
 export interface OpenDataDependencies {
   /** Directory of the compiled thread files. */
-  readonly threadFolder: string;
+  readonly threadDirectory: string;
   readonly logger: Logger;
   readonly report: (report: LogWriterReport | ApplierReport) => void;
   /** Called when a thread has died that the node can't do without: the process must exit. */
@@ -112,11 +112,11 @@ const CLEANUP_REMEDY =
 function openLog(
   options: NodeOptions,
   begun: PromiseWithResolvers<void>,
-  { threadFolder, logger, report, failed, meters }: OpenDataDependencies,
+  { threadDirectory, logger, report, failed, meters }: OpenDataDependencies,
 ): LogWriterThread {
   const create = options.initialClusterState === "existing" ? undefined : initialLogContents(options);
   return startLogWriter(
-    threadFolder,
+    threadDirectory,
     options,
     { create, meters },
     {
@@ -164,7 +164,7 @@ function openState(
   options: NodeOptions,
   start: LogStart,
   stack: AsyncDisposableStack,
-  { threadFolder, logger, report, failed, meters }: OpenDataDependencies,
+  { threadDirectory, logger, report, failed, meters }: OpenDataDependencies,
 ): { readonly thread: ApplierThread; readonly applier: ReaderFallback } {
   const share = new DatabaseShare();
   // If the process exits without an orderly stop, its threads end one after another. The reader must not use the
@@ -173,7 +173,7 @@ function openState(
   process.on("exit", closeShare);
   stack.defer(() => void process.off("exit", closeShare));
   const applier = startApplier(
-    threadFolder,
+    threadDirectory,
     options,
     { start, share, meters },
     {
@@ -186,7 +186,7 @@ function openState(
     },
   );
   stack.defer(() => applier.close());
-  const reader = startReader(threadFolder, options, share, { report, logger });
+  const reader = startReader(threadDirectory, options, share, { report, logger });
   stack.defer(() => reader.close());
   const fallback = new ReaderFallback({ applier, reader, clock: systemClock, scheduler: systemScheduler });
   return { thread: applier, applier: fallback };

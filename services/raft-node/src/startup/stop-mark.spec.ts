@@ -4,26 +4,26 @@ import { join } from "node:path";
 import { markStop, takeSilentMs } from "./stop-mark";
 
 describe("the mark of an orderly stop", () => {
-  let folder: string;
+  let directory: string;
   const change = (fields: object): void => {
-    const path = join(folder, "stopped.json");
+    const path = join(directory, "stopped.json");
     const mark = JSON.parse(readFileSync(path, "utf8")) as { readonly at: number };
     writeFileSync(path, JSON.stringify({ ...mark, ...fields }));
   };
   const sinceBootMs = (): number => Number(process.hrtime.bigint() / 1_000_000n);
 
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "stop-mark-"));
+    directory = mkdtempSync(join(tmpdir(), "stop-mark-"));
   });
 
-  afterEach(() => rmSync(folder, { recursive: true }));
+  afterEach(() => rmSync(directory, { recursive: true }));
 
   it("tells once how long the member has been silent", async () => {
-    await markStop(folder);
+    await markStop(directory);
     change({ at: sinceBootMs() - 5000 });
-    expect(takeSilentMs(folder)).toBeGreaterThanOrEqual(5000);
-    expect(takeSilentMs(folder)).toBe(0);
-    expect(readdirSync(folder)).toEqual([]);
+    expect(takeSilentMs(directory)).toBeGreaterThanOrEqual(5000);
+    expect(takeSilentMs(directory)).toBe(0);
+    expect(readdirSync(directory)).toEqual([]);
   });
 
   it.each([
@@ -31,15 +31,15 @@ describe("the mark of an orderly stop", () => {
     ["the future", { at: Number.MAX_SAFE_INTEGER }],
     ["no time", { at: null, boot: undefined }],
   ])("tells nothing if it comes from %s", async (_what, fields) => {
-    await markStop(folder);
+    await markStop(directory);
     change(fields);
-    expect(takeSilentMs(folder)).toBe(0);
+    expect(takeSilentMs(directory)).toBe(0);
   });
 
   it("is not needed", async () => {
-    await markStop(join(folder, "gone"));
-    expect(takeSilentMs(join(folder, "gone"))).toBe(0);
-    writeFileSync(join(folder, "stopped.json"), "{");
-    expect(takeSilentMs(folder)).toBe(0);
+    await markStop(join(directory, "gone"));
+    expect(takeSilentMs(join(directory, "gone"))).toBe(0);
+    writeFileSync(join(directory, "stopped.json"), "{");
+    expect(takeSilentMs(directory)).toBe(0);
   });
 });

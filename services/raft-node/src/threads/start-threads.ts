@@ -71,9 +71,9 @@ export interface ApplierFindings {
 
 export type ApplierThread = ThreadRef<ApplierMessage, ApplierReport, ApplierFindings>;
 
-/** @param folder The directory of the compiled thread files. */
+/** @param directory The directory of the compiled thread files. */
 export function startLogWriter(
-  folder: string,
+  directory: string,
   options: NodeOptions,
   { create, meters }: { readonly create: LogWriterThreadData["create"]; readonly meters: ThreadMeters },
   handlers: {
@@ -103,7 +103,7 @@ export function startLogWriter(
   return new ThreadRef(
     {
       name: "log-writer",
-      entry: join(folder, "log-writer-thread.js"),
+      entry: join(directory, "log-writer-thread.js"),
       data,
       resourceLimits: heapLimits(budget, 1 / 4),
     },
@@ -116,9 +116,9 @@ export function startLogWriter(
   );
 }
 
-/** @param folder The directory of the compiled thread files. */
+/** @param directory The directory of the compiled thread files. */
 export function startApplier(
-  folder: string,
+  directory: string,
   options: NodeOptions,
   {
     start,
@@ -172,7 +172,7 @@ export function startApplier(
   };
   const { report, failed, filesChanged } = handlers;
   const applier: ApplierThread = new ThreadRef(
-    { name: "applier", entry: join(folder, "applier-thread.js"), data, resourceLimits: heapLimits(budget, 1) },
+    { name: "applier", entry: join(directory, "applier-thread.js"), data, resourceLimits: heapLimits(budget, 1) },
     {
       codecs: APPLIER_CODECS,
       report: (posted) => {
@@ -190,17 +190,17 @@ export function startApplier(
 /**
  * Starts the reader. The process goes on if it ends: then reads wait while the applier is busy with a large entry.
  *
- * @param folder The directory of the compiled thread files.
+ * @param directory The directory of the compiled thread files.
  */
 export function startReader(
-  folder: string,
+  directory: string,
   { clusterId, memberId }: NodeOptions,
   share: DatabaseShare,
   { report, logger }: { readonly report: (report: ReaderReport) => void; readonly logger: Logger },
 ): ThreadRef<ReaderMessage, ReaderReport, unknown> {
   const data: ReaderThreadData = { share: share.memory, options: { clusterId, memberId, ...SLICE_LIMITS } };
   const reader = new ThreadRef<ReaderMessage, ReaderReport, unknown>(
-    { name: "reader", entry: join(folder, "reader-thread.js"), data, resourceLimits: READER_MEMORY },
+    { name: "reader", entry: join(directory, "reader-thread.js"), data, resourceLimits: READER_MEMORY },
     {
       codecs: READER_CODECS,
       report,

@@ -23,13 +23,13 @@ runThread({ messages: codec, reports: codec }, async (_, reports) => ({
 }));`;
 
 describe("ThreadRef", () => {
-  const folder = mkdtempSync(join(tmpdir(), "thread-ref-"));
-  const entry = join(folder, "echo.js");
+  const directory = mkdtempSync(join(tmpdir(), "thread-ref-"));
+  const entry = join(directory, "echo.js");
   beforeAll(() => {
     const stdin = { contents: ECHO, resolveDir: __dirname };
     buildSync({ stdin, bundle: true, platform: "node", outfile: entry });
   });
-  afterAll(() => rmSync(folder, { recursive: true }));
+  afterAll(() => rmSync(directory, { recursive: true }));
 
   function start(report: (n: number) => void, failed: (error: Error) => void, steps: string[] = []) {
     const codec: LaneCodec<number> = {

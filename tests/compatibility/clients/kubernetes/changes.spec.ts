@@ -10,7 +10,7 @@ import { eventually } from "../../../harness/eventually";
 import { KeptProcess } from "../../../harness/supervised-process";
 import { MemberCluster } from "../../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../../harness/repository";
-import { temporaryFolder } from "../../../harness/temporary-directory";
+import { temporaryDirectory } from "../../../harness/temporary-directory";
 import { ControlPlane, missingPrograms } from "./control-plane";
 
 jest.setTimeout(600_000);
@@ -155,16 +155,16 @@ async function compact(address: string, isSaved?: (revision: number) => Promise<
 (missing.length === 0 ? describe : describe.skip)("one bad change among 5,000 others", () => {
   it("is found in Quorate's backups, and undone", async () => {
     await using owned = new AsyncDisposableStack();
-    const folder = owned.use(await temporaryFolder("planted")).path;
+    const directory = owned.use(await temporaryDirectory("planted")).path;
     const members = owned.use(await MemberCluster.plan({ members: 1 }));
     members.startFounders();
     const { address, dataDir } = members.planOf(await members.leader());
     const agent = new KeptProcess({
       command: [
         ...[nodeExecutable, serviceMain("quorate"), "backup", "agent", "--continuous"],
-        ...["--data-dir", dataDir, "--target", join(folder, "backups")],
+        ...["--data-dir", dataDir, "--target", join(directory, "backups")],
       ],
-      logPath: join(folder, "agent.log"),
+      logPath: join(directory, "agent.log"),
     });
     owned.defer(() => agent.kill());
     agent.start();
@@ -172,7 +172,7 @@ async function compact(address: string, isSaved?: (revision: number) => Promise<
     const since = Date.now() + 3000;
     await eventually("the creations to be certainly earlier", { withinMs: 30_000 }, () => Date.now() > since);
     await shop.live();
-    await using store = await openBlobStore(join(folder, "backups"));
+    await using store = await openBlobStore(join(directory, "backups"));
     const repository = new BackupRepository({ cluster: members.name, key: undefined }, { store });
     await compact(
       address,
@@ -186,7 +186,7 @@ async function compact(address: string, isSaved?: (revision: number) => Promise<
 
   it("is found with a snapshot of an unmodified etcd, and undone", async () => {
     await using owned = new AsyncDisposableStack();
-    const snapshot = join(owned.use(await temporaryFolder("planted")).path, "snapshot.db");
+    const snapshot = join(owned.use(await temporaryDirectory("planted")).path, "snapshot.db");
     const address = await owned.use(await EtcdServer.start(1)).leaderAddress();
     const shop = await startShop(owned, address);
     const saved = await run("etcdctl", ["--endpoints", address, "snapshot", "save", snapshot], {

@@ -10,7 +10,7 @@ import { findProgram } from "../../../harness/etcd-server";
 import { eventually } from "../../../harness/eventually";
 import { KeptProcess } from "../../../harness/supervised-process";
 import { freePorts } from "../../../harness/ports";
-import { temporaryFolder, type TemporaryFolder } from "../../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../../harness/temporary-directory";
 
 const programs = ["kube-apiserver", "kube-controller-manager", "kubectl"] as const;
 
@@ -43,21 +43,21 @@ export interface ControlPlaneOptions {
 
 /** Kubernetes without nodes: unmodified API servers, which keep their objects in a store, and all controllers. */
 export class ControlPlane implements AsyncDisposable {
-  readonly #folder: TemporaryFolder;
+  readonly #directory: TemporaryDirectory;
   readonly #processes: KeptProcess[] = [];
   readonly #servers: readonly string[];
   #controllers: KeptProcess | undefined;
 
-  private constructor(folder: TemporaryFolder, ports: readonly number[]) {
-    this.#folder = folder;
+  private constructor(directory: TemporaryDirectory, ports: readonly number[]) {
+    this.#directory = directory;
     this.#servers = ports.map((port) => `https://127.0.0.1:${port}`);
   }
 
   /** @throws {NotInTimeError} An API server did not become ready. */
   static async start(options: ControlPlaneOptions): Promise<ControlPlane> {
-    const folder = await temporaryFolder("kubernetes");
+    const directory = await temporaryDirectory("kubernetes");
     const ports = await freePorts(options.endpoints.length);
-    const plane = new ControlPlane(folder, ports);
+    const plane = new ControlPlane(directory, ports);
     try {
       await plane.#writeSecrets();
       for (const [i, endpoints] of options.endpoints.entries())
@@ -153,7 +153,7 @@ export class ControlPlane implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#processes.map((process) => process.kill()));
-    await this.#folder[Symbol.asyncDispose]();
+    await this.#directory[Symbol.asyncDispose]();
   }
 
   async #writeSecrets(): Promise<void> {
@@ -206,6 +206,6 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   #path(name: string): string {
-    return join(this.#folder.path, name);
+    return join(this.#directory.path, name);
   }
 }

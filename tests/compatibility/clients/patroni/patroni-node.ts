@@ -52,16 +52,16 @@ export class PatroniNode {
 
   private constructor(
     readonly name: string,
-    private readonly folder: string,
+    private readonly directory: string,
     private readonly ports: { readonly api: number; readonly postgres: number },
   ) {
     this.#api = new HttpCaller(`127.0.0.1:${ports.api}`);
     this.#process = new KeptProcess({
       command: [
         ...["setpriv", `--reuid=${USER}`, `--regid=${USER}`, "--clear-groups"],
-        ...["patroni", join(folder, "patroni.yaml")],
+        ...["patroni", join(directory, "patroni.yaml")],
       ],
-      logPath: `${folder}.log`,
+      logPath: `${directory}.log`,
     });
   }
 
@@ -73,18 +73,18 @@ export class PatroniNode {
     timing = QUICK_FAILOVER,
   ): Promise<PatroniNode> {
     const [api, postgres] = (await freePorts(2)) as [number, number];
-    const folder = join(place, name);
-    await mkdir(folder, { mode: 0o700 });
-    const configuration = configurationOf(name, folder, { api, postgres }, gateways, timing);
-    await writeFile(join(folder, "patroni.yaml"), JSON.stringify(configuration));
+    const directory = join(place, name);
+    await mkdir(directory, { mode: 0o700 });
+    const configuration = configurationOf(name, directory, { api, postgres }, gateways, timing);
+    await writeFile(join(directory, "patroni.yaml"), JSON.stringify(configuration));
     const id = async (which: string): Promise<number> => Number(await succeed("id", [which, USER]));
-    await chown(folder, await id("-u"), await id("-g"));
-    await chown(join(folder, "patroni.yaml"), await id("-u"), await id("-g"));
-    return new PatroniNode(name, folder, { api, postgres });
+    await chown(directory, await id("-u"), await id("-g"));
+    await chown(join(directory, "patroni.yaml"), await id("-u"), await id("-g"));
+    return new PatroniNode(name, directory, { api, postgres });
   }
 
   get log(): string {
-    return readFileSync(`${this.folder}.log`, "utf8");
+    return readFileSync(`${this.directory}.log`, "utf8");
   }
 
   start(): void {
@@ -95,7 +95,7 @@ export class PatroniNode {
   async kill(): Promise<void> {
     await this.#process.kill();
     try {
-      const [pid] = readFileSync(join(this.folder, "data", "postmaster.pid"), "utf8").split("\n");
+      const [pid] = readFileSync(join(this.directory, "data", "postmaster.pid"), "utf8").split("\n");
       process.kill(Number(pid), "SIGKILL");
     } catch {
       // It did not run.
@@ -123,7 +123,7 @@ export class PatroniNode {
 
 function configurationOf(
   name: string,
-  folder: string,
+  directory: string,
   ports: { readonly api: number; readonly postgres: number },
   gateways: readonly string[],
   timing: PatroniTiming,
@@ -144,14 +144,14 @@ function configurationOf(
     postgresql: {
       listen: postgres,
       connect_address: postgres,
-      data_dir: join(folder, "data"),
+      data_dir: join(directory, "data"),
       bin_dir: postgresPrograms(),
-      pgpass: join(folder, "pgpass"),
+      pgpass: join(directory, "pgpass"),
       authentication: {
         replication: { username: "replicator", password: "any" },
         superuser: { username: USER, password: "any" },
       },
-      parameters: { unix_socket_directories: folder },
+      parameters: { unix_socket_directories: directory },
     },
   };
 }

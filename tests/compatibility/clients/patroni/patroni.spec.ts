@@ -7,7 +7,7 @@ import { MemberCluster } from "../../../harness/member-cluster";
 import { leaderOf } from "../../../harness/member-states";
 import { QuorateCluster } from "../../../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../../../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../../../harness/temporary-directory";
+import { temporaryDirectory, type TemporaryDirectory } from "../../../harness/temporary-directory";
 import { enableUsers, ROOT_LOGIN } from "../users";
 import { missingForPatroni, PatroniNode, type PatroniMember, type PatroniTiming } from "./patroni-node";
 
@@ -44,22 +44,22 @@ const describeWithPatroni = missing.length === 0 ? describe : describe.skip;
 // Unmodified Patroni, which logs in with a password, and whose leader key decides which PostgreSQL takes writes. The tests build on each other.
 describeWithPatroni("two servers of PostgreSQL under Patroni", () => {
   let cluster: QuorateCluster;
-  let folder: TemporaryFolder;
+  let directory: TemporaryDirectory;
   let nodes: readonly PatroniNode[];
 
   beforeAll(async () => {
     cluster = await QuorateCluster.start({ members: 3, gateways: 2 });
     await enableUsers(cluster.address(), "/service/");
-    folder = await temporaryFolder("patroni");
-    await chmod(folder.path, 0o755); // PostgreSQL's user needs access to this directory.
+    directory = await temporaryDirectory("patroni");
+    await chmod(directory.path, 0o755); // PostgreSQL's user needs access to this directory.
     const gateways = ["gateway1", "gateway2"].map((name) => cluster.address(name));
-    nodes = await Promise.all(["a", "b"].map((name) => PatroniNode.create(folder.path, name, gateways)));
+    nodes = await Promise.all(["a", "b"].map((name) => PatroniNode.create(directory.path, name, gateways)));
     for (const node of nodes) node.start();
   });
 
   afterAll(async () => {
     for (const node of nodes ?? []) await node.kill();
-    await folder?.[Symbol.asyncDispose]();
+    await directory?.[Symbol.asyncDispose]();
     await cluster?.[Symbol.asyncDispose]();
   });
 
@@ -118,9 +118,9 @@ async function twoSites(
   flags: readonly string[] = [],
   timing?: PatroniTiming,
 ): Promise<{ members: MemberCluster; nodes: readonly PatroniNode[] }> {
-  const folder = stack.use(await temporaryFolder("patroni"));
-  const witness = stack.use(await temporaryFolder("witness"));
-  await chmod(folder.path, 0o755);
+  const directory = stack.use(await temporaryDirectory("patroni"));
+  const witness = stack.use(await temporaryDirectory("witness"));
+  await chmod(directory.path, 0o755);
   const members = stack.use(
     await MemberCluster.plan({ members: 2, flags: [`--witness=file://${witness.path}`, ...flags] }),
   );
@@ -128,7 +128,7 @@ async function twoSites(
   await untilWitnessOpen(members);
   await enableUsers(members.plans[0]!.address, "/service/");
   const nodes = await Promise.all(
-    members.plans.map(({ name, address }) => PatroniNode.create(folder.path, name, [address], timing)),
+    members.plans.map(({ name, address }) => PatroniNode.create(directory.path, name, [address], timing)),
   );
   for (const node of nodes) stack.adopt(node, () => node.kill()).start();
   return { members, nodes };

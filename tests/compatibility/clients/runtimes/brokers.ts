@@ -17,10 +17,10 @@ export interface Brokers {
 }
 
 /** Starts a broker for each kind of TLS and login. They run until `stack` is disposed of. */
-export async function startBrokers(folder: string, stack: AsyncDisposableStack): Promise<Brokers> {
+export async function startBrokers(directory: string, stack: AsyncDisposableStack): Promise<Brokers> {
   let files = 0;
   const fileOf = (text: string): string => {
-    const path = join(folder, `secret-${(files += 1)}`);
+    const path = join(directory, `secret-${(files += 1)}`);
     writeFileSync(path, text, { mode: 0o600 });
     return path;
   };

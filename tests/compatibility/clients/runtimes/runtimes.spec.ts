@@ -6,9 +6,9 @@ import { newBrokerCredentials } from "@quorate/transport-nats";
 import { clientPaths } from "../../../harness/certificate-directory";
 import { findProgram } from "../../../harness/etcd-server";
 import { MemberCluster } from "../../../harness/member-cluster";
-import { certificatesFolder } from "../../../harness/operator";
+import { certificatesDirectory } from "../../../harness/operator";
 import { repositoryRoot } from "../../../harness/repository";
-import { temporaryFolder } from "../../../harness/temporary-directory";
+import { temporaryDirectory } from "../../../harness/temporary-directory";
 import { WITHIN_MS, type CommandLine } from "../../../packaging/artifacts/installed-member";
 import { install } from "../../../packaging/artifacts/local-member";
 import { startBrokers, type Brokers } from "./brokers";
@@ -37,7 +37,7 @@ const RUNTIMES: readonly (readonly [string, CommandLine])[] = [
   let brokers: Brokers;
 
   beforeAll(async () => {
-    const { path } = stack.use(await temporaryFolder("runtimes"));
+    const { path } = stack.use(await temporaryDirectory("runtimes"));
     [project, bundles] = [join(path, "project"), join(path, "bundles")];
     cpSync(__dirname, project, { recursive: true, filter: (file) => !file.endsWith(".ts") });
     writeFileSync(join(project, "package.json"), "{}");
@@ -51,7 +51,7 @@ const RUNTIMES: readonly (readonly [string, CommandLine])[] = [
     mkdirSync(secrets);
     writeFileSync(credentialsFile, newBrokerCredentials().seed, { mode: 0o600 });
     listApplications(secrets, ["client-app"], []);
-    const certificates = stack.use(await certificatesFolder()).path;
+    const certificates = stack.use(await certificatesDirectory()).path;
     const flags = ["--nats-clients", secrets];
     const cluster = stack.use(
       await MemberCluster.plan({ members: 1, certificates, natsScheme: "tls", flags }),

@@ -1,9 +1,9 @@
-import { temporaryFolder } from "../../../harness/temporary-directory";
+import { temporaryDirectory } from "../../../harness/temporary-directory";
 import { whereEtcdIsInstalled } from "../etcd-installed";
 import { cellName, cellsOf, Walk, type WalkOptions } from "./walk";
 import { ACCEPTED, WalkedCluster, type WalkedClusterOptions } from "./walked-cluster";
 
-type WalkPlan = WalkOptions & Omit<WalkedClusterOptions, "program" | "folder">;
+type WalkPlan = WalkOptions & Omit<WalkedClusterOptions, "program" | "directory">;
 
 export const USUAL = { sizes: [1, 2, 3, 4], removes: "leader", restartsAll: false } as const;
 
@@ -21,9 +21,9 @@ export function compareWalks(plans: readonly WalkPlan[]): void {
     it.concurrent.each(plans)(
       "ends as in etcd, with TLS: $hasTls, with users: $hasUsers, from $sizes voters",
       async (options) => {
-        await using folder = await temporaryFolder("walk");
+        await using directory = await temporaryDirectory("walk");
         const walk = async (program: "etcd" | "quorate") => {
-          await using cluster = new WalkedCluster({ ...options, program, folder: folder.path });
+          await using cluster = new WalkedCluster({ ...options, program, directory: directory.path });
           return Object.fromEntries(await new Walk(cluster, options).run());
         };
         const walks = [walk("etcd"), walk("quorate")] as const;

@@ -14,7 +14,7 @@ export interface WalkedClusterOptions {
   readonly hasTls: boolean;
   readonly hasUsers: boolean;
   /** Holds the data directories. */
-  readonly folder: string;
+  readonly directory: string;
 }
 
 export interface WalkedMember {
@@ -282,7 +282,7 @@ export class WalkedCluster implements AsyncDisposable {
   }
 
   #dataDir({ name }: WalkedMember): string {
-    return join(this.options.folder, `${this.options.program}-${name}`);
+    return join(this.options.directory, `${this.options.program}-${name}`);
   }
 }
 

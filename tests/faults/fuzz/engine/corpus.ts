@@ -13,12 +13,12 @@ export interface CorpusInput {
 
 /** The inputs of the target `name` in the repository. */
 export function corpusOf(name: string): readonly CorpusInput[] {
-  const folder = join(CORPUS, name);
-  if (!existsSync(folder)) return [];
-  return readdirSync(folder)
+  const directory = join(CORPUS, name);
+  if (!existsSync(directory)) return [];
+  return readdirSync(directory)
     .filter((file) => file.startsWith("seed-") || file.startsWith("failed-"))
     .sort()
-    .map((file) => ({ name: file, input: new Uint8Array(readFileSync(join(folder, file))) }));
+    .map((file) => ({ name: file, input: new Uint8Array(readFileSync(join(directory, file))) }));
 }
 
 /** Saves `input`. @returns The path of its file, relative to the repository. */

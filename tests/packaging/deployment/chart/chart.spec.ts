@@ -13,10 +13,10 @@ import {
 } from "../../../../services/member/src/options/member-options";
 import { run } from "../../../harness/child-process";
 import { findProgram } from "../../../harness/etcd-server";
-import { temporaryFolder } from "../../../harness/temporary-directory";
+import { temporaryDirectory } from "../../../harness/temporary-directory";
 import { podsOf, startOf, type Container, type PodOwner } from "./pods";
 import {
-  chartFolder,
+  chartDirectory,
   manifestsOf,
   readChartFile,
   RELEASE,
@@ -122,10 +122,10 @@ async function optionsOfPods(
   values: Mapping,
   zone?: string,
 ): Promise<(ParsedMemberOptions & { readonly file: string })[]> {
-  await using folder = await temporaryFolder("chart");
+  await using directory = await temporaryDirectory("chart");
   const member = containerNamed(podsOf(renderChart(values)), "member");
   return Object.entries(filesOf(values, "-settings")).map(([file, text]) => {
-    const path = join(folder.path, file);
+    const path = join(directory.path, file);
     writeFileSync(path, text);
     const { environment } = startOf(member, file.replace(".yaml", ""), zone);
     return { file, ...parseMemberOptions([`--config-file=${path}`], environment) };
@@ -431,16 +431,16 @@ describe("the backup agents of the chart", () => {
     );
     expect(Object.keys(agent).filter((field) => field.endsWith("Probe"))).toEqual([]);
     // This agent crashes at its first start. At its second it stops the container, as the kubelet would. `node` is the pause.
-    await using folder = await temporaryFolder("agent");
+    await using directory = await temporaryDirectory("agent");
     const programs = {
       "backup-agent":
         'echo "$1"; [ -e "$0.ran" ] || { : > "$0.ran"; exit 70; }; kill $PPID; exec /bin/sleep 60',
       node: "",
     };
     for (const [name, text] of Object.entries(programs))
-      writeFileSync(join(folder.path, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
+      writeFileSync(join(directory.path, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
     const [shell, ...args] = startOf(agent, "pod-0").command;
-    expect(await run(shell!, args, { timeoutMs: 30_000, environment: { PATH: folder.path } })).toMatchObject({
+    expect(await run(shell!, args, { timeoutMs: 30_000, environment: { PATH: directory.path } })).toMatchObject({
       exitCode: 0,
       stdout: "--name=pod-0\n--name=pod-0\n",
       stderr: expect.stringContaining("has ended with 70"),
@@ -559,17 +559,17 @@ describe.each(CASES)("the manifests of the chart, %s,", (_, values) => {
 
 (findProgram("helm") === undefined ? describe.skip : describe)("helm itself", () => {
   it("renders the stacked topology from values that have deleted the brokers", async () => {
-    const args = ["template", chartFolder, "--set", "tls.insecure=true,brokers=null"];
+    const args = ["template", chartDirectory, "--set", "tls.insecure=true,brokers=null"];
     expect(await run("helm", args, { timeoutMs: 30_000 })).toMatchObject({ exitCode: 0, stderr: "" });
   });
 
   it.each(CASES)("accepts the chart and renders the same as these tests: %s", async (_, values) => {
-    await using folder = await temporaryFolder("helm");
-    const file = join(folder.path, "values.json");
+    await using directory = await temporaryDirectory("helm");
+    const file = join(directory.path, "values.json");
     writeFileSync(file, JSON.stringify(values));
-    const lint = await run("helm", ["lint", "--strict", chartFolder, "-f", file], { timeoutMs: 30_000 });
+    const lint = await run("helm", ["lint", "--strict", chartDirectory, "-f", file], { timeoutMs: 30_000 });
     expect({ exitCode: lint.exitCode, stderr: lint.stderr }).toEqual({ exitCode: 0, stderr: "" });
-    const args = ["template", RELEASE.Name, chartFolder, "-n", RELEASE.Namespace, "-f", file];
+    const args = ["template", RELEASE.Name, chartDirectory, "-n", RELEASE.Namespace, "-f", file];
     const { stdout } = await run("helm", args, { timeoutMs: 30_000 });
     expect(inOrder(manifestsOf(stdout))).toEqual(inOrder(renderChart(values)));
   });

@@ -6,27 +6,27 @@ import { parseMemberOptions } from "../../../../services/member/src/options/memb
 import { run, succeed } from "../../../harness/child-process";
 import { findProgram } from "../../../harness/etcd-server";
 import { repositoryRoot } from "../../../harness/repository";
-import { temporaryFolder } from "../../../harness/temporary-directory";
+import { temporaryDirectory } from "../../../harness/temporary-directory";
 import { podsOf } from "./pods";
-import { chartFolder, manifestsOf, renderChart, renderChartTexts, type Manifest } from "./render-chart";
+import { chartDirectory, manifestsOf, renderChart, renderChartTexts, type Manifest } from "./render-chart";
 
 const PLAIN = { tls: { insecure: true } };
 const ALL_PODS = "topology: external\nbackups: { enabled: true, claimName: backups }\n";
 
 /** Helm itself reads the text, because its YAML has other booleans and numbers than that of these tests. */
 async function rendered(values: string, ...flags: string[]): Promise<Manifest[]> {
-  const args = ["template", "store", chartFolder, "--set=tls.insecure=true", "-f", "-", ...flags];
+  const args = ["template", "store", chartDirectory, "--set=tls.insecure=true", "-f", "-", ...flags];
   const { stdout, stderr } = await run("helm", args, { input: values, timeoutMs: 30_000 });
   expect(stderr).toBe("");
   return manifestsOf(stdout);
 }
 
 async function memberOptions(values: string, ...flags: string[]) {
-  await using folder = await temporaryFolder("chart");
+  await using directory = await temporaryDirectory("chart");
   const { data } = (await rendered(values, ...flags)).find(({ metadata }) =>
     metadata.name.endsWith("-settings"),
   )!;
-  const path = join(folder.path, "member.yaml");
+  const path = join(directory.path, "member.yaml");
   writeFileSync(path, data!["store-quorate-0.yaml"]!);
   return parseMemberOptions([`--config-file=${path}`], {}).options;
 }
@@ -104,8 +104,8 @@ describe("a member's volume", () => {
   });
 
   it("is turned on and off by a parent chart", async () => {
-    await using parent = await temporaryFolder("parent");
-    cpSync(chartFolder, join(parent.path, "charts/quorate"), { recursive: true });
+    await using parent = await temporaryDirectory("parent");
+    cpSync(chartDirectory, join(parent.path, "charts/quorate"), { recursive: true });
     const dependencies = [{ name: "quorate", version: "*", condition: "quorate.enabled" }];
     writeFileSync(
       join(parent.path, "Chart.yaml"),

@@ -17,12 +17,12 @@ export interface Manifest {
   readonly data?: Readonly<Record<string, string>>;
 }
 
-export const chartFolder = join(repositoryRoot, "infra", "helm", "quorate");
+export const chartDirectory = join(repositoryRoot, "infra", "helm", "quorate");
 export const RELEASE = { Name: "demo", Namespace: "store", Service: "Helm" } as const;
 
 /** The values in the chart's own file, or as the schema allows them. */
 export function readChartFile(name: string): Mapping {
-  return parse(readFileSync(join(chartFolder, name), "utf8")) as Mapping;
+  return parse(readFileSync(join(chartDirectory, name), "utf8")) as Mapping;
 }
 
 /** Merges `given` over the chart's own values, as Helm does. */
@@ -53,10 +53,10 @@ export function manifestsOf(text: string): Manifest[] {
 let parsed: ReturnType<typeof parseTemplates> | undefined;
 
 function parseTemplates(): { readonly files: readonly string[]; readonly templates: Templates } {
-  const folder = join(chartFolder, "templates");
-  const files = readdirSync(folder).sort();
+  const directory = join(chartDirectory, "templates");
+  const files = readdirSync(directory).sort();
   const templates: Templates = new Map();
-  for (const file of files) parseTemplate(file, readFileSync(join(folder, file), "utf8"), templates);
+  for (const file of files) parseTemplate(file, readFileSync(join(directory, file), "utf8"), templates);
   return { files, templates };
 }
 
@@ -70,7 +70,7 @@ export function renderChartTexts(
   const dot = {
     Values: valuesOf(given),
     Release: { ...RELEASE, IsUpgrade: installed.length > 0 },
-    Files: { Get: (name: string) => readFileSync(join(chartFolder, name), "utf8") },
+    Files: { Get: (name: string) => readFileSync(join(chartDirectory, name), "utf8") },
     Chart: { Name: chart["name"], Version: chart["version"], AppVersion: chart["appVersion"] },
   };
   const shown = files.filter((file) => !file.startsWith("_"));

@@ -16,20 +16,20 @@ import { AuditFile, BACKLOG_BYTES_MAX, type AuditFileOptions } from "./audit-fil
 const onLinux = process.platform === "linux" ? it : it.skip;
 
 describe("AuditFile", () => {
-  let folder: string;
+  let directory: string;
   let path: string;
   let time: VirtualTime;
   let logged: string[];
   let roomAgain: number;
 
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "quorate-audit-"));
-    path = join(folder, "audit.log");
+    directory = mkdtempSync(join(tmpdir(), "quorate-audit-"));
+    path = join(directory, "audit.log");
     time = new VirtualTime();
     logged = [];
     roomAgain = 0;
   });
-  afterEach(() => rmSync(folder, { recursive: true }));
+  afterEach(() => rmSync(directory, { recursive: true }));
 
   function open(options: Partial<AuditFileOptions> = {}): AuditFile {
     const log = (message: string): void => void logged.push(message);
@@ -41,7 +41,7 @@ describe("AuditFile", () => {
     );
   }
 
-  const linesOf = (name = "audit.log"): string[] => readFileSync(join(folder, name), "utf8").split("\n");
+  const linesOf = (name = "audit.log"): string[] => readFileSync(join(directory, name), "utf8").split("\n");
 
   /** Lets writes come to their end. */
   async function until(condition: () => boolean): Promise<void> {
@@ -79,7 +79,7 @@ describe("AuditFile", () => {
       file.append(letter.repeat(at === 3 ? 1200 : 600));
       await file.close();
     }
-    expect(readdirSync(folder).sort()).toEqual(["audit.log", "audit.log.1", "audit.log.2"]);
+    expect(readdirSync(directory).sort()).toEqual(["audit.log", "audit.log.1", "audit.log.2"]);
     expect(["audit.log", "audit.log.1", "audit.log.2"].map((name) => linesOf(name)[0]![0])).toEqual([
       "e",
       "d",
@@ -110,7 +110,7 @@ describe("AuditFile", () => {
     truncateSync(path);
     file.append("b".repeat(600));
     await file.close();
-    expect(readdirSync(folder)).toEqual(["audit.log"]);
+    expect(readdirSync(directory)).toEqual(["audit.log"]);
   });
 
   onLinux("keeps lines while the disk is full, and writes them when it takes them again", async () => {
@@ -120,8 +120,8 @@ describe("AuditFile", () => {
     await until(() => file.isBehind);
     file.append("b");
     expect(logged).toEqual(["can't write the audit log: its entries wait in memory"]);
-    const other = join(folder, "other");
-    symlinkSync(join(folder, "real"), other);
+    const other = join(directory, "other");
+    symlinkSync(join(directory, "real"), other);
     renameSync(other, path);
     await untilWritten(file);
     expect(await file.close()).toBe(0);

@@ -12,17 +12,17 @@ const ENTRY_BYTES_MAX = 64 * 1024;
 const onLinux = process.platform === "linux" ? it : it.skip;
 
 describe("AuditLog", () => {
-  let folder: string;
+  let directory: string;
   let path: string;
   const time = new VirtualTime();
 
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "quorate-audit-"));
-    path = join(folder, "audit.log");
+    directory = mkdtempSync(join(tmpdir(), "quorate-audit-"));
+    path = join(directory, "audit.log");
   });
   afterEach(() => {
     onTelemetryFailure(undefined);
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
 
   function open(publish?: (line: string) => void): AuditLog {

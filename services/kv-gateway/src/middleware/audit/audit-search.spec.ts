@@ -6,14 +6,14 @@ import type { AuditQuery } from "./audit-query";
 import { searchAuditLog } from "./audit-search";
 
 describe("a search of the audit log", () => {
-  let folder: string;
+  let directory: string;
   let path: string;
 
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "quorate-audit-"));
-    path = join(folder, "audit.log");
+    directory = mkdtempSync(join(tmpdir(), "quorate-audit-"));
+    path = join(directory, "audit.log");
   });
-  afterEach(() => rmSync(folder, { recursive: true }));
+  afterEach(() => rmSync(directory, { recursive: true }));
 
   let n = 0;
   const entry = (fields: Partial<AuditEntry>): string =>

@@ -29,7 +29,7 @@ jest.mock("node:fs", () => ({
   },
 }));
 
-const folder = mkdtempSync(join(tmpdir(), "quorate-root-"));
+const directory = mkdtempSync(join(tmpdir(), "quorate-root-"));
 const member = {
   cluster: "c",
   dataDir: "/var/lib/quorate",
@@ -42,21 +42,21 @@ beforeEach(() => {
   jest.mocked(readableMember).mockReturnValue(member);
 });
 afterEach(() => jest.restoreAllMocks());
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 describe("root on a member's machine", () => {
   it("is refused a restore into a directory that the member's user can't write", async () => {
-    const flags = { dataDir: join(folder, "old"), from: "/backups" };
+    const flags = { dataDir: join(directory, "old"), from: "/backups" };
     await expect(becomeInstalledUser(member, flags as never)).rejects.toThrow("--from /backups");
   });
 
   it("becomes the member's user also with admin/env.sh, whose secrets stay usable", async () => {
-    const files = new AdminFiles(folder);
+    const files = new AdminFiles(directory);
     const members = [{ name: "m1", hosts: ["127.0.0.1"], isInitial: true }];
-    writeFileSync(join(folder, PLAN_FILE), JSON.stringify({ cluster: "c", members }));
+    writeFileSync(join(directory, PLAN_FILE), JSON.stringify({ cluster: "c", members }));
     mkdirSync(dirname(files.natsSecret), { recursive: true });
     for (const path of [files.natsSecret, files.backupKey]) writeFileSync(path, "secret");
-    jest.replaceProperty(process, "env", { QUORATE_ADMIN_DIR: folder });
+    jest.replaceProperty(process, "env", { QUORATE_ADMIN_DIR: directory });
     jest.spyOn(BrokerConnection, "open").mockRejectedValue(new CommandError("no broker"));
     jest.mocked(becomeUser).mockClear();
 

@@ -155,35 +155,35 @@ export function brokerConfigCommand(): Command {
 export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): string {
   const cluster = clusterNameOf(flags.cluster);
   const outDir = resolve(flags.out);
-  const folder = join(outDir, "credentials");
+  const directory = join(outDir, "credentials");
   const planned = plannedLogins(flags);
   const accounts = importingAccounts(flags);
   const operator = chooseOperator(flags, outDir);
   const applications = planned.filter(isApplication);
   const oldRights = writtenRights(outDir, flags.account);
-  const previousPrefixes = flags.events === undefined ? prefixesOfLastRun(oldRights, folder, applications) : undefined;
+  const previousPrefixes = flags.events === undefined ? prefixesOfLastRun(oldRights, directory, applications) : undefined;
   const names = [...applications.map(givenName), ...accounts.map(({ name }) => name)];
   const eventPrefixesOf = previousPrefixes ?? parseEventsFlag(flags.events === "all" ? undefined : flags.events, names);
   const eventPrefixBytesOf = (name: string): Uint8Array[] | undefined => eventPrefixesOf(name)?.map(eventPrefixBytes);
   // If the last run's files are missing, an existing credentials directory is the only sign that users may have secrets elsewhere. `nsc` keeps its users' keys itself.
   const mayHaveSecret = (name: string): boolean =>
-    operator?.kind !== "nsc" && (oldRights?.has(name) ?? existsSync(folder));
+    operator?.kind !== "nsc" && (oldRights?.has(name) ?? existsSync(directory));
   const secretPath = (name: string): string =>
-    operator === undefined ? secretPathOf(folder, name) : join(folder, `${name}.creds`);
+    operator === undefined ? secretPathOf(directory, name) : join(directory, `${name}.creds`);
   const usersWithMissingSecret = planned
     .map(({ name }) => name)
     .filter((name) => mayHaveSecret(name) && !existsSync(secretPath(name)));
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
   const users = planned.map((login): User => ({
     ...login,
-    ...(operator === undefined ? keptOrNewSecret(folder, login.name) : plannedCreds(folder, login.name)),
+    ...(operator === undefined ? keptOrNewSecret(directory, login.name) : plannedCreds(directory, login.name)),
     ...(isApplication(login) && { hears: eventPrefixBytesOf(givenName(login)) }),
   }));
   const tokens = [...users.map(({ inbox }) => inbox), ...accounts.flatMap((account) => account.logins)];
   const duplicate = tokens.find((token, index) => tokens.indexOf(token) < index);
   if (duplicate !== undefined)
     throw usageError(`The user ${duplicate} is given twice. Each needs an inbox of its own.`);
-  for (const login of applications) noteHeardPrefixes(folder, login.name, eventPrefixesOf(givenName(login)));
+  for (const login of applications) noteHeardPrefixes(directory, login.name, eventPrefixesOf(givenName(login)));
   const access: Access = {
     cluster,
     users,
@@ -219,7 +219,7 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
     }
   }
   const userNames = planned.map(({ name }) => name);
-  for (const path of listApplications(folder, userNames, [...(oldRights?.keys() ?? [])], flags.admitsAdmins))
+  for (const path of listApplications(directory, userNames, [...(oldRights?.keys() ?? [])], flags.admitsAdmins))
     warn(`${path} is now listed as removed. Copy all of credentials/ to each member with --nats-clients.`);
   const inboxHint = (token: string): string =>
     `other NATS clients need the inbox prefix ${new Subjects(cluster).inbox(token)}`;
@@ -293,14 +293,14 @@ function operatorFiles(
   ];
 }
 
-function keptOrNewSecret(folder: string, name: string): Pick<User, "secret" | "inbox"> {
-  const secret = secretPathOf(folder, name);
+function keptOrNewSecret(directory: string, name: string): Pick<User, "secret" | "inbox"> {
+  const secret = secretPathOf(directory, name);
   return { secret, inbox: inboxTokenOf(readOrCreateIdentity(secret)) };
 }
 
 /** Returns the `.creds` path and inbox token of a user. A new user has no key yet, so its inbox is named after the user. An existing user keeps its inbox, on which a process may be listening. */
-function plannedCreds(folder: string, name: string): Pick<User, "secret" | "inbox"> {
-  const secret = join(folder, `${name}.creds`);
+function plannedCreds(directory: string, name: string): Pick<User, "secret" | "inbox"> {
+  const secret = join(directory, `${name}.creds`);
   return { secret, inbox: existsSync(secret) ? inboxTokenOf(readOrCreateIdentity(secret)) : name.replaceAll(".", "_") };
 }
 
@@ -326,13 +326,13 @@ function givenName({ name }: PlannedLogin): string {
 /** Returns a function that gives the event prefixes which the last run allowed to a name, and none for a new name. Returns `undefined` if that run had no `--events`. */
 function prefixesOfLastRun(
   before: Rights | undefined,
-  folder: string,
+  directory: string,
   applications: readonly PlannedLogin[],
 ): ((name: string) => string[] | undefined) | undefined {
   const prefixesByName = heardIn(before);
   // The prefixes are also recorded beside the secrets, so they are found even if permissions.conf was moved to the brokers.
   for (const login of applications) {
-    const recorded = notedPrefixes(folder, login.name);
+    const recorded = notedPrefixes(directory, login.name);
     if (recorded !== undefined) prefixesByName.set(givenName(login), recorded);
   }
   if ([...prefixesByName.values()].every((prefixes) => prefixes === undefined)) return undefined;

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readRevocations, readTlsFiles } from "@quorate/tls";
 import { CommandError } from "../../terminal/command-error";
-import { CertificateFolder, type Owner } from "./certificate-folder";
+import { CertificateDirectory, type Owner } from "./certificate-folder";
 import { plannedOwners } from "./certs-command";
 
 const DAYS = 30;
@@ -13,13 +13,13 @@ const app: Owner = { kind: "clients", name: "app" };
 
 describe("CertificateFolder", () => {
   let path: string;
-  let folder: CertificateFolder;
+  let directory: CertificateDirectory;
 
   beforeEach(() => {
     path = mkdtempSync(join(tmpdir(), "quorate-certs-"));
-    folder = new CertificateFolder(path);
-    folder.createAuthorities(DAYS);
-    for (const owner of [m1, app]) folder.issue(owner, DAYS);
+    directory = new CertificateDirectory(path);
+    directory.createAuthorities(DAYS);
+    for (const owner of [m1, app]) directory.issue(owner, DAYS);
   });
   afterEach(() => rmSync(path, { recursive: true }));
 
@@ -57,22 +57,22 @@ describe("CertificateFolder", () => {
   });
 
   it("knows its owners, and which hosts a certificate lacks", () => {
-    expect(folder.owners.map(({ kind, name }) => `${kind}/${name}`)).toEqual(["members/m1", "clients/app"]);
-    expect(folder.missingHosts({ ...m1, hosts: ["10.0.0.1", "FD00:0::1", "m1.example"] })).toEqual([]);
-    expect(folder.missingHosts({ ...m1, hosts: ["10.0.0.2", "example"] })).toEqual(["10.0.0.2", "example"]);
-    expect(folder.createAuthorities(DAYS)).toBe(false);
+    expect(directory.owners.map(({ kind, name }) => `${kind}/${name}`)).toEqual(["members/m1", "clients/app"]);
+    expect(directory.missingHosts({ ...m1, hosts: ["10.0.0.1", "FD00:0::1", "m1.example"] })).toEqual([]);
+    expect(directory.missingHosts({ ...m1, hosts: ["10.0.0.2", "example"] })).toEqual(["10.0.0.2", "example"]);
+    expect(directory.createAuthorities(DAYS)).toBe(false);
   });
 
   it("replaces the CAs in steps, in which everybody trusts everybody", () => {
     const old = readFileSync(join(path, "clients/app/client.crt"));
-    expect(() => folder.finishNewAuthorities()).toThrow(CommandError);
-    folder.beginNewAuthorities(DAYS);
-    expect(() => folder.beginNewAuthorities(DAYS)).toThrow(/Finish that change first/);
+    expect(() => directory.finishNewAuthorities()).toThrow(CommandError);
+    directory.beginNewAuthorities(DAYS);
+    expect(() => directory.beginNewAuthorities(DAYS)).toThrow(/Finish that change first/);
     expect(isTrusted("clients/app/client.crt", "members/m1/ca.crt")).toBe(true);
-    expect(() => folder.finishNewAuthorities()).toThrow(/server\.crt is signed by the old CA/);
-    for (const owner of folder.owners) folder.issue(owner, DAYS);
+    expect(() => directory.finishNewAuthorities()).toThrow(/server\.crt is signed by the old CA/);
+    for (const owner of directory.owners) directory.issue(owner, DAYS);
     expect(isTrusted("clients/app/client.crt", "members/m1/ca.crt")).toBe(true);
-    folder.finishNewAuthorities();
+    directory.finishNewAuthorities();
     expect(isTrusted("clients/app/client.crt", "members/m1/ca.crt")).toBe(true);
     expect(isTrusted("members/m1/peer.crt", "members/m1/peer-ca.crt")).toBe(true);
     expect(trusted("members/m1/ca.crt")).toHaveLength(1);
@@ -82,14 +82,14 @@ describe("CertificateFolder", () => {
 
   it("revokes all certificates that a client has got, and no others", () => {
     const first = certificate("clients/app/client.crt");
-    folder.issue(app, DAYS);
+    directory.issue(app, DAYS);
     const second = certificate("clients/app/client.crt");
     const list = () => readRevocations(readFileSync(join(path, "members/m1/revoked.crl")));
     expect(list().serials.has(first.serialNumber)).toBe(false);
-    folder.revoke("app");
+    directory.revoke("app");
     expect([first, second].map((each) => list().serials.has(each.serialNumber))).toEqual([true, true]);
-    expect(folder.owners.map(({ name }) => name)).toEqual(["m1"]);
-    folder.issue(app, DAYS);
+    expect(directory.owners.map(({ name }) => name)).toEqual(["m1"]);
+    directory.issue(app, DAYS);
     expect(list().serials.has(certificate("clients/app/client.crt").serialNumber)).toBe(false);
   });
 });

@@ -29,7 +29,7 @@ interface LeafCertificate {
  * The files of `quorate certs`. Each owner has a directory with everything that it needs and nothing else. Clients and members have
  * different CAs: whoever has a certificate of the members' CA can act as a member.
  */
-export class CertificateFolder {
+export class CertificateDirectory {
   readonly #clients: CertificateAuthority;
   readonly #members: CertificateAuthority;
 
@@ -78,12 +78,12 @@ export class CertificateFolder {
     return missing.length > 0;
   }
 
-  folderOf({ kind, name }: Pick<Owner, "kind" | "name">): string {
+  directoryOf({ kind, name }: Pick<Owner, "kind" | "name">): string {
     return join(this.path, kind, name);
   }
 
   has(owner: Pick<Owner, "kind" | "name">): boolean {
-    return existsSync(join(this.folderOf(owner), LAST_WRITTEN_FILE));
+    return existsSync(join(this.directoryOf(owner), LAST_WRITTEN_FILE));
   }
 
   /** The hosts that the existing certificate of a member lacks. */
@@ -98,14 +98,14 @@ export class CertificateFolder {
 
   /** Issues new keys and certificates for an owner, and replaces those that it has. */
   issue(owner: Owner, days: number): void {
-    const folder = this.folderOf(owner);
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    const directory = this.directoryOf(owner);
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
     for (const { name, authority, request } of this.#leavesOf(owner)) {
       const { cert, key } = authority.issue(request, days);
       if (owner.kind === "clients") this.#recordClientSerial(owner.name, cert);
       // A running member reloads the key and the certificate only once they match.
-      replaceFile(join(folder, `${name}.key`), key);
-      replaceFile(join(folder, `${name}.crt`), cert, WORLD_READABLE);
+      replaceFile(join(directory, `${name}.key`), key);
+      replaceFile(join(directory, `${name}.crt`), cert, WORLD_READABLE);
     }
     this.#writeTrustFiles(owner);
   }
@@ -126,7 +126,7 @@ export class CertificateFolder {
       throw new CommandError("No CA is being replaced. Begin with quorate certs renew-ca.");
     for (const owner of this.owners)
       for (const { name, authority } of this.#leavesOf(owner)) {
-        const path = join(this.folderOf(owner), `${name}.crt`);
+        const path = join(this.directoryOf(owner), `${name}.crt`);
         if (authority.hasSigned(readSmallFile(path).toString())) continue;
         throw new CommandError(`${path} is signed by the old CA. Replace it first: quorate certs renew.`);
       }
@@ -143,14 +143,14 @@ export class CertificateFolder {
       .flatMap(([serial = "", name]) => (name === client ? [serial] : []));
     const revoked = readRevocations(readSmallFile(this.#revokedPath)).serials;
     this.#writeRevoked([...new Set([...revoked, ...issued])]);
-    rmSync(this.folderOf({ kind: "clients", name: client }), { recursive: true });
+    rmSync(this.directoryOf({ kind: "clients", name: client }), { recursive: true });
     this.#writeAllTrustFiles();
   }
 
   #namesOf(kind: Owner["kind"]): string[] {
-    const folder = join(this.path, kind);
-    if (!existsSync(folder)) return [];
-    return readdirSync(folder)
+    const directory = join(this.path, kind);
+    if (!existsSync(directory)) return [];
+    return readdirSync(directory)
       .filter((name) => this.has({ kind, name }))
       .sort();
   }
@@ -178,12 +178,12 @@ export class CertificateFolder {
 
   /** Gives an owner the CAs to trust and, for a member, the list of revoked certificates. */
   #writeTrustFiles(owner: Owner): void {
-    const folder = this.folderOf(owner);
+    const directory = this.directoryOf(owner);
     if (owner.kind === "members") {
-      replaceFile(join(folder, "peer-ca.crt"), this.#members.trusted, WORLD_READABLE);
-      replaceFile(join(folder, "revoked.crl"), readSmallFile(this.#revokedPath).toString(), WORLD_READABLE);
+      replaceFile(join(directory, "peer-ca.crt"), this.#members.trusted, WORLD_READABLE);
+      replaceFile(join(directory, "revoked.crl"), readSmallFile(this.#revokedPath).toString(), WORLD_READABLE);
     }
-    replaceFile(join(folder, LAST_WRITTEN_FILE), this.#clients.trusted, WORLD_READABLE);
+    replaceFile(join(directory, LAST_WRITTEN_FILE), this.#clients.trusted, WORLD_READABLE);
   }
 
   #writeAllTrustFiles(): void {

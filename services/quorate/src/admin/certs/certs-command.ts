@@ -3,15 +3,15 @@ import { resolve, join } from "node:path";
 import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { repeatedList } from "../../terminal/repeated-list";
-import { CertificateFolder, type Owner } from "./certificate-folder";
+import { CertificateDirectory, type Owner } from "./certificate-folder";
 import { shellWord } from "../../terminal/command-name";
 import { wholeNumber } from "../../terminal/whole-number";
 
-interface FolderFlags {
+interface DirectoryFlags {
   readonly dir: string;
 }
 
-interface CreateFlags extends FolderFlags {
+interface CreateFlags extends DirectoryFlags {
   readonly member: readonly string[];
   readonly clients?: string;
   readonly days: string;
@@ -54,14 +54,14 @@ function createCommand(): Command {
       const days = wholeNumber("--days", flags.days, DAYS_ALLOWED);
       const caDays = wholeNumber("--ca-days", flags.caDays, DAYS_ALLOWED);
       const owners = plannedOwners(flags);
-      const folder = new CertificateFolder(flags.dir);
-      for (const owner of owners) checkHosts(owner, folder);
-      if (folder.createAuthorities(caDays)) print(`${flags.dir}/authorities: new CAs. ${PURPOSE}`);
+      const directory = new CertificateDirectory(flags.dir);
+      for (const owner of owners) checkHosts(owner, directory);
+      if (directory.createAuthorities(caDays)) print(`${flags.dir}/authorities: new CAs. ${PURPOSE}`);
       for (const owner of owners) {
-        const alreadyExists = folder.has(owner);
-        if (!alreadyExists) folder.issue(owner, days);
-        print(`\n# ${folder.folderOf(owner)}: ${alreadyExists ? "kept; quorate certs renew replaces it" : "new"}`);
-        print(optionsText(owner, folder.folderOf(owner)).trimEnd());
+        const alreadyExists = directory.has(owner);
+        if (!alreadyExists) directory.issue(owner, days);
+        print(`\n# ${directory.directoryOf(owner)}: ${alreadyExists ? "kept; quorate certs renew replaces it" : "new"}`);
+        print(optionsText(owner, directory.directoryOf(owner)).trimEnd());
       }
     });
 }
@@ -71,13 +71,13 @@ function renewCommand(): Command {
     .description("replace the certificates and keys of members and clients, by new ones for the same hosts")
     .argument("[names...]", "names of members and clients; default: all")
     .option("--days <days>", "how long the new certificates are valid", DAYS)
-    .action((names: readonly string[], flags: FolderFlags & { readonly days: string }) => {
+    .action((names: readonly string[], flags: DirectoryFlags & { readonly days: string }) => {
       const days = wholeNumber("--days", flags.days, DAYS_ALLOWED);
-      const folder = openExistingDirectory(flags);
-      for (const name of names) ownerNamed(name, folder.owners);
-      for (const owner of folder.owners.filter(({ name }) => names.length === 0 || names.includes(name))) {
-        folder.issue(owner, days);
-        print(`${folder.folderOf(owner)}: renewed`);
+      const directory = openExistingDirectory(flags);
+      for (const name of names) ownerNamed(name, directory.owners);
+      for (const owner of directory.owners.filter(({ name }) => names.length === 0 || names.includes(name))) {
+        directory.issue(owner, days);
+        print(`${directory.directoryOf(owner)}: renewed`);
       }
       print(
         `Copy the directories to their machines. Members use replaced files without a restart. ${INIT_CLUSTER_HINT}`,
@@ -92,13 +92,13 @@ function renewAuthorityCommand(): Command {
     )
     .option("--finish", "stop trusting the old CAs")
     .option("--ca-days <days>", "how long the new CAs are valid", AUTHORITY_DAYS)
-    .action((flags: FolderFlags & { readonly finish?: boolean; readonly caDays: string }) => {
-      const folder = openExistingDirectory(flags);
+    .action((flags: DirectoryFlags & { readonly finish?: boolean; readonly caDays: string }) => {
+      const directory = openExistingDirectory(flags);
       if (flags.finish === true) {
-        folder.finishNewAuthorities();
+        directory.finishNewAuthorities();
         return print("Only the new CAs are trusted. Copy the directories to their machines.");
       }
-      folder.beginNewAuthorities(wholeNumber("--ca-days", flags.caDays, DAYS_ALLOWED));
+      directory.beginNewAuthorities(wholeNumber("--ca-days", flags.caDays, DAYS_ALLOWED));
       print(
         "Old and new CAs are trusted. Copy the directories to their machines, then run quorate certs renew, copy them again, and end with " +
           "quorate certs renew-ca --finish.",
@@ -110,14 +110,14 @@ function revokeCommand(): Command {
   return withDirOption(new Command("revoke"))
     .description("revoke all certificates that clients have got so far, and remove their directories")
     .argument("<clients...>")
-    .action((names: readonly string[], flags: FolderFlags) => {
-      const folder = openExistingDirectory(flags);
+    .action((names: readonly string[], flags: DirectoryFlags) => {
+      const directory = openExistingDirectory(flags);
       for (const name of names)
-        if (ownerNamed(name, folder.owners).every(({ kind }) => kind === "members"))
+        if (ownerNamed(name, directory.owners).every(({ kind }) => kind === "members"))
           throw new CommandError(
             `${name} is a member. To shut out a member, remove it from the cluster and replace the CAs: quorate certs renew-ca.`,
           );
-      for (const name of names) folder.revoke(name);
+      for (const name of names) directory.revoke(name);
       print(`Copy revoked.crl to the members. It takes effect without a restart. ${INIT_CLUSTER_HINT}`);
     });
 }
@@ -126,10 +126,10 @@ function withDirOption(command: Command): Command {
   return command.option("--dir <dir>", "directory of the certificates", "certs");
 }
 
-function openExistingDirectory({ dir }: FolderFlags): CertificateFolder {
-  const folder = new CertificateFolder(dir);
-  folder.ensureExists();
-  return folder;
+function openExistingDirectory({ dir }: DirectoryFlags): CertificateDirectory {
+  const directory = new CertificateDirectory(dir);
+  directory.ensureExists();
+  return directory;
 }
 
 /**
@@ -174,11 +174,11 @@ export function plannedOwners(flags: Pick<CreateFlags, "member" | "clients">): r
  *
  * @throws {CommandError} The certificate lacks a host. It is never replaced automatically.
  */
-export function checkHosts(owner: Owner, folder: CertificateFolder): void {
-  const missing = folder.missingHosts(owner);
+export function checkHosts(owner: Owner, directory: CertificateDirectory): void {
+  const missing = directory.missingHosts(owner);
   if (missing.length === 0) return;
   throw new CommandError(
-    `${owner.name} has a certificate already, without ${missing.join(", ")}. To replace it, first move ${folder.folderOf(owner)} away.`,
+    `${owner.name} has a certificate already, without ${missing.join(", ")}. To replace it, first move ${directory.directoryOf(owner)} away.`,
   );
 }
 
@@ -205,13 +205,13 @@ const CLIENT_FILES: readonly (readonly [flag: string, file: string])[] = [
 /**
  * Returns the command line that uses an owner's certificates.
  *
- * @param folder The owner's directory.
+ * @param directory The owner's directory.
  */
-function optionsText({ kind, name }: Pick<Owner, "kind" | "name">, folder: string): string {
+function optionsText({ kind, name }: Pick<Owner, "kind" | "name">, directory: string): string {
   const isMember = kind === "members";
   const command = isMember ? `quorate member --name ${shellWord(name)}` : "etcdctl";
   const files = isMember ? MEMBER_FILES : CLIENT_FILES;
-  const options = files.map(([flag, file]) => `${flag} ${shellWord(join(resolve(folder), file))}`);
+  const options = files.map(([flag, file]) => `${flag} ${shellWord(join(resolve(directory), file))}`);
   // Without this flag, the common name of a client certificate isn't used as the user name.
   if (isMember) options.push("--client-cert-auth");
   return `${[command, ...options].join(" \\\n  ")}\n`;

@@ -16,8 +16,8 @@ import { contentsOf } from "./file-contents";
 import type { ImportSource } from "./import-source";
 import { InputFile } from "@quorate/etcd-data";
 
-const folder = mkdtempSync(join(tmpdir(), "quorate-export-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), "quorate-export-"));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 const HEADER = encodeHeader({ cluster: 0xc1n, revision: 12, time: "2026-01-31T12:00:00.000Z" });
 
@@ -34,7 +34,7 @@ function exportOf(lines: readonly string[], leases = 0): string {
 }
 
 function read(text: string | Uint8Array, checkHash = true): { source: ImportSource; keys: unknown[] } {
-  const path = join(folder, "export.jsonl");
+  const path = join(directory, "export.jsonl");
   writeFileSync(path, text);
   using file = new InputFile(path);
   const source = contentsOf(file, { checkHash });

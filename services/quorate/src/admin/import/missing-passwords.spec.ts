@@ -7,8 +7,8 @@ import { importCommand } from "./import-command";
 
 jest.mock("../../connection/connection");
 
-const folder = mkdtempSync(join(tmpdir(), "quorate-passwords-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(join(tmpdir(), "quorate-passwords-"));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 afterEach(() => jest.restoreAllMocks());
 
 let storageVersion: string;
@@ -47,7 +47,7 @@ async function run(
     result.stderr += Buffer.from(text as Uint8Array).toString();
     return true;
   });
-  const file = join(folder, "export.jsonl");
+  const file = join(directory, "export.jsonl");
   if (command === "export") await exportCommand().parseAsync(["--output", file, "--force"], { from: "user" });
   else await importCommand().parseAsync([file, ...flags], { from: "user" });
   return result;

@@ -48,6 +48,6 @@ export function refuseStaleDatabase(
 
 /** Returns true if the file is in a data directory that Quorate has taken over. This also detects a stale file that isn't marked as such. */
 function isInTakenOverDirectory(file: string): boolean {
-  const folder = dirname(dirname(dirname(file)));
-  return file === join(folder, "member", "snap", "db") && isEtcdFencedOff(folder);
+  const directory = dirname(dirname(dirname(file)));
+  return file === join(directory, "member", "snap", "db") && isEtcdFencedOff(directory);
 }

@@ -9,7 +9,7 @@ import { PORTS, SECRETS, urlOf } from "../../installation/layout";
 import { CommandError } from "../../terminal/command-error";
 import { shellWord } from "../../terminal/command-name";
 import { writeBrokerConfig } from "../broker/broker-config-command";
-import { CertificateFolder, type Owner } from "../certs/certificate-folder";
+import { CertificateDirectory, type Owner } from "../certs/certificate-folder";
 import { AUTHORITY_DAYS, checkHosts, DAYS } from "../certs/certs-command";
 import { machineFiles } from "./machine-files";
 
@@ -31,12 +31,12 @@ interface ExtraChanges {
 export class ClusterDirectory {
   readonly #admin: string;
   readonly #natsSecrets: string;
-  readonly #certificates: CertificateFolder;
+  readonly #certificates: CertificateDirectory;
 
   constructor(private readonly path: string) {
     this.#admin = join(path, "admin");
     this.#natsSecrets = join(this.#admin, "broker", "credentials");
-    this.#certificates = new CertificateFolder(join(this.#admin, "certs"));
+    this.#certificates = new CertificateDirectory(join(this.#admin, "certs"));
   }
 
   /**
@@ -81,7 +81,7 @@ export class ClusterDirectory {
     for (const name of forget)
       for (const path of [
         join(this.path, "machines", name),
-        this.#certificates.folderOf({ kind: "members", name }),
+        this.#certificates.directoryOf({ kind: "members", name }),
       ])
         rmSync(path, { recursive: true, force: true });
     const replaced = this.applications.filter(
@@ -100,7 +100,7 @@ export class ClusterDirectory {
       const machine = join(this.path, "machines", member.name);
       writeFiles(
         join(machine, SECRETS.tls),
-        readFiles(this.#certificates.folderOf({ kind: "members", ...member })),
+        readFiles(this.#certificates.directoryOf({ kind: "members", ...member })),
       );
       writeFiles(join(machine, SECRETS.applications), readFiles(credentials));
       writeFiles(machine, {
@@ -110,7 +110,7 @@ export class ClusterDirectory {
     }
     for (const name of this.applications)
       writeFiles(join(this.path, "applications", name), {
-        ...readFiles(this.#certificates.folderOf({ kind: "clients", name })),
+        ...readFiles(this.#certificates.directoryOf({ kind: "clients", name })),
         "nats.nkey": readSmallFile(secretPathOf(credentials, `client-${name}`)).toString(),
       });
     writeFiles(this.#admin, { [ENVIRONMENT_FILE]: this.#environmentScript(plan) });

@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { CertificateFolder } from "../certs/certificate-folder";
+import { CertificateDirectory } from "../certs/certificate-folder";
 import { writeCluster, type InitFlags } from "./init-command";
 import { s3CredentialsIn } from "./s3-credentials";
 
@@ -121,7 +121,7 @@ describe("quorate init", () => {
 
   it("gives a revoked application no new certificate", () => {
     init({ member: THREE });
-    new CertificateFolder(join(out, "admin/certs")).revoke("app");
+    new CertificateDirectory(join(out, "admin/certs")).revoke("app");
     expect(init()).not.toContain("applications");
     expect(files()["machines/m1/credentials/applications.txt"]).toContain("removed client-app.nkey");
     const revoked = files()["applications/app/nats.nkey"];

@@ -32,7 +32,7 @@ import { deleteWitnessObjects } from "./witness-lines";
 /** Carries out `quorate recover --keep`: makes this side of a split brain the surviving cluster. */
 export async function keepSide(plan: KeepPlan): Promise<void> {
   const dataDir = dataPlaceAt(plan.directory.path);
-  const wasRunning = holderOf(dataDir.folder) !== undefined;
+  const wasRunning = holderOf(dataDir.directory) !== undefined;
   await finishRecovery(dataDir, storeInPlaceIntent(dataDir, keepOrderFor(plan, Date.now())), wasRunning);
   say("Kept: the members of the other side join this one once they reach this member.");
 }
@@ -47,9 +47,9 @@ export async function makeNewCluster(
   backup: OpenRestorePoint | undefined,
 ): Promise<void> {
   const dataDir = dataPlaceAt(plan.directory.path);
-  const wasRunning = holderOf(dataDir.folder) !== undefined;
+  const wasRunning = holderOf(dataDir.directory) !== undefined;
   const clusterId = drawClusterId(true);
-  mkdirSync(dataDir.folder, { recursive: true, mode: 0o700 });
+  mkdirSync(dataDir.directory, { recursive: true, mode: 0o700 });
   noteFormerVoters(dataDir, clusterId, votersToRegain(plan));
   const restoreIntent = plan.isInPlace ? undefined : buildRestoreIntent(plan, clusterId, backup);
   const expected = restoreIntent
@@ -58,7 +58,7 @@ export async function makeNewCluster(
   // The witness is deleted before the wait, which an operator may interrupt. The next run would find only the recovery intent, and not the witness.
   say(...(await deleteWitnessObjects(plan.survey, plan.clone !== undefined)));
   await finishRecovery(dataDir, expected, wasRunning);
-  const quarantinePath = restoreIntent && join(dataDir.folder, restoreIntent.aside);
+  const quarantinePath = restoreIntent && join(dataDir.directory, restoreIntent.aside);
   const formerDataHint = quarantinePath !== undefined && existsSync(quarantinePath) ? ` Its former data are in ${quarantinePath}.` : "";
   say(
     `Recovered: ${plan.member.name} is the cluster now, at revision ${plan.revision}.${formerDataHint}`,

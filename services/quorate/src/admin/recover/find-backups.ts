@@ -34,11 +34,11 @@ export interface FoundBackup extends SurveyResponse {
 
 /** Returns the backups in the store that `--from` names, or else in all known backup targets. A store that the user has named must be readable. */
 export async function findBackups(
-  folders: readonly string[],
+  directories: readonly string[],
   flags: BackupFlags,
   stack: AsyncDisposableStack,
 ): Promise<FoundBackup[]> {
-  const { targets, gaps } = await knownTargets(folders);
+  const { targets, gaps } = await knownTargets(directories);
   const { from } = flags;
   if (from !== undefined) {
     const address = await addressOf(from);
@@ -48,7 +48,7 @@ export async function findBackups(
     // The store of `--from` must reach the highest revision that any known target has.
     const lastBackup = mostAdvanced && { ...mostAdvanced, s3Files: sameTarget?.s3Files };
     const read = (encryptionKeyFile?: string): Promise<FoundBackup[]> =>
-      findBackupsInTarget({ ...lastBackup, target: from, encryptionKeyFile }, folders, flags, stack);
+      findBackupsInTarget({ ...lastBackup, target: from, encryptionKeyFile }, directories, flags, stack);
     // The store may have a copy of the known backups, or other backups that are not encrypted. So the known key is tried first, and then no key.
     const hasKey = flags.encryptionKeyFile === undefined && keyFile !== undefined && existsSync(keyFile);
     const reading = hasKey
@@ -61,7 +61,7 @@ export async function findBackups(
   }
   const results: FoundBackup[] = gaps.map((gap) => ({ gap }));
   for (const target of targets) {
-    const backups = await findBackupsInTarget(target, folders, flags, stack).catch((error: unknown) => {
+    const backups = await findBackupsInTarget(target, directories, flags, stack).catch((error: unknown) => {
       if (needsChoice(error)) throw error;
       return [unreadableTargetGap(target, error)];
     });
@@ -92,11 +92,11 @@ function unreadableTargetGap({ target, revision }: KnownTarget, error: unknown):
 /** Returns the newest backup in a target. That may be from a clone of the cluster that uses the same store, so the newest backup of the data directories' own cluster is returned too. */
 async function findBackupsInTarget(
   target: KnownTarget,
-  folders: readonly string[],
+  directories: readonly string[],
   flags: BackupFlags,
   stack: AsyncDisposableStack,
 ): Promise<FoundBackup[]> {
-  const localCluster = folders.map(readClusterIdentity).find((cluster) => cluster !== undefined);
+  const localCluster = directories.map(readClusterIdentity).find((cluster) => cluster !== undefined);
   const {
     clusterOf = localCluster?.name ?? target.cluster,
     history,
@@ -136,8 +136,8 @@ async function findBackupsInTarget(
 }
 
 /** Reads the identity of the cluster whose data are in a directory. The record of a separate raft-node may lack the cluster's name. */
-function readClusterIdentity(folder: string): (ClusterIdentity & { readonly name: string | undefined }) | undefined {
-  const dataDir = dataPlaceAt(folder);
+function readClusterIdentity(directory: string): (ClusterIdentity & { readonly name: string | undefined }) | undefined {
+  const dataDir = dataPlaceAt(directory);
   const { identity, lineage } = dataDir.read();
   const clusterId = identity?.clusterId ?? anchorOf(dataDir.nodeDir)?.clusterId;
   return clusterId === undefined ? undefined : { clusterId, mark: lineage?.mark, name: identity?.cluster };

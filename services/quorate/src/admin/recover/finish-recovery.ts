@@ -18,50 +18,50 @@ export interface Expected {
   readonly at: number;
 }
 
-export function hasUnfinished({ folder, nodeDir }: DataPlace): boolean {
-  return readOrder(folder) !== undefined || readInPlaceOrder(nodeDir) !== undefined;
+export function hasUnfinished({ directory, nodeDir }: DataPlace): boolean {
+  return readOrder(directory) !== undefined || readInPlaceOrder(nodeDir) !== undefined;
 }
 
 /** Carries out the recovery intent that is stored in a data directory. A running member sees the intent too, and restarts. It then does the recovery itself, because it would exit if it found its log locked by this command. The command does the recovery only if the member doesn't come back. */
 export async function finishRecovery(
   dataDir: DataPlace,
   expected = readExpectedOutcome(dataDir),
-  wasRunning = holderOf(dataDir.folder) !== undefined,
+  wasRunning = holderOf(dataDir.directory) !== undefined,
 ): Promise<void> {
-  const { folder, nodeDir } = dataDir;
+  const { directory, nodeDir } = dataDir;
   let obstacle = "Its log says why";
   let downMs = wasRunning ? 0 : Infinity;
   for (let waitedMs = 0; hasUnfinished(dataDir); await pause(POLL_MS)) {
-    downMs = holderOf(folder) === undefined ? downMs + POLL_MS : 0;
+    downMs = holderOf(directory) === undefined ? downMs + POLL_MS : 0;
     let outcome;
-    if (readOrder(folder)) outcome = await carryOutOrder(folder).catch(unchanged);
+    if (readOrder(directory)) outcome = await carryOutOrder(directory).catch(unchanged);
     else if (downMs < RESTART_TIMEOUT_MS) outcome = "locked" as const;
     else outcome = await recoverInPlace(dataDir).catch(unchanged);
     if (typeof outcome === "object" && outcome.obstacle !== undefined)
       obstacle = `The reason: ${OBSTACLE_TEXTS[outcome.obstacle]}. Run the command again`;
     if (outcome === "running" || outcome === "locked") waitedMs += POLL_MS;
     if (waitedMs < STOP_TIMEOUT_MS) continue;
-    if (outcome === "running") removeOrder(folder);
+    if (outcome === "running") removeOrder(directory);
     else removeInPlaceOrder(nodeDir);
     throw new CommandError(
-      `The member in ${folder} doesn't answer. Nothing was changed. Stop it, and run the command again.`,
+      `The member in ${directory} doesn't answer. Nothing was changed. Stop it, and run the command again.`,
     );
   }
   const { clusterId, at: intentTime } = expected;
   if (anchorOf(nodeDir)?.clusterId !== clusterId || orderedAt(lineageOf(dataDir.read(), clusterId)) < intentTime)
     throw new CommandError(
-      `The member in ${folder} could not be recovered, and its data are as they were. ${obstacle}.`,
+      `The member in ${directory} could not be recovered, and its data are as they were. ${obstacle}.`,
     );
   // Wait until the recovered member runs again. The operator starts the former members next, and they join the new cluster only if it is running by then.
   const willRestart = wasRunning && downMs < RESTART_TIMEOUT_MS;
-  for (let ms = 0; willRestart && holderOf(folder) === undefined && ms < STOP_TIMEOUT_MS; ms += POLL_MS)
+  for (let ms = 0; willRestart && holderOf(directory) === undefined && ms < STOP_TIMEOUT_MS; ms += POLL_MS)
     await pause(POLL_MS);
 }
 
-function readExpectedOutcome({ folder, nodeDir }: DataPlace): Expected {
+function readExpectedOutcome({ directory, nodeDir }: DataPlace): Expected {
   const lineage = readInPlaceOrder(nodeDir)?.lineage;
   return lineage === undefined
-    ? { clusterId: parseHexId(readOrder(folder)?.clusterId ?? "0"), at: 0 }
+    ? { clusterId: parseHexId(readOrder(directory)?.clusterId ?? "0"), at: 0 }
     : { clusterId: lineage.clusterId, at: orderedAt(lineage) };
 }
 

@@ -7,7 +7,7 @@ export function noteFormerVoters(dataDir: DataPlace, clusterId: bigint, voters: 
   // An earlier recovery may not have got its voters back yet. If this recovery fails, that cluster must still report them as missing.
   const earlier = expectedVoterCount(dataDir);
   const clusterIds = earlier === undefined ? [clusterId] : [clusterId, anchorOf(dataDir.nodeDir)!.clusterId];
-  writeExpectedVoters(dataDir.folder, clusterIds, Math.max(voters, earlier ?? 0));
+  writeExpectedVoters(dataDir.directory, clusterIds, Math.max(voters, earlier ?? 0));
 }
 
 /**
@@ -23,10 +23,10 @@ export function expectVoters(dataDirs: readonly DataPlace[], voters: number, isD
     );
   const change = `${voters} ${voters === 1 ? "voter" : "voters"}, in place of ${expectedVoterCount(dataDir)}`;
   if (isDryRun) return `Without --dry-run, the cluster would count as whole with ${change}.`;
-  writeExpectedVoters(dataDir.folder, [anchorOf(dataDir.nodeDir)!.clusterId], voters);
+  writeExpectedVoters(dataDir.directory, [anchorOf(dataDir.nodeDir)!.clusterId], voters);
   return `The cluster now counts as whole with ${change}.`;
 }
 
-function expectedVoterCount({ folder, nodeDir }: DataPlace): number | undefined {
-  return readExpectedVoters(folder, anchorOf(nodeDir)?.clusterId);
+function expectedVoterCount({ directory, nodeDir }: DataPlace): number | undefined {
+  return readExpectedVoters(directory, anchorOf(nodeDir)?.clusterId);
 }

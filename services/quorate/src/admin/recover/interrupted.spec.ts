@@ -13,37 +13,37 @@ const ORDER: RecoveryOrder = {
 const AGAIN = { ...ORDER, clusterId: "c", formerIds: ["b"], revision: 2000 };
 
 describe("an interrupted recovery", () => {
-  let folder: string;
+  let dir: string;
   const revision = async (directory: string): Promise<number> => {
-    await using copy = await openMemberCopy(join(folder, directory), join(folder, "look"));
+    await using copy = await openMemberCopy(join(dir, directory), join(dir, "look"));
     return copy.position.revision;
   };
 
   beforeEach(async () => {
-    folder = mkdtempSync(join(tmpdir(), "recover-"));
+    dir = mkdtempSync(join(tmpdir(), "recover-"));
     await using point = await openRestorePoint({
       from: join(__dirname, "../restore/testdata/format-1/plain"),
     });
-    await stage(folder, ORDER, point.state, { clusterId: 9n, fork: { term: 1, index: 1, revision: 1 } });
-    await carryOutOrder(folder);
+    await stage(dir, ORDER, point.state, { clusterId: 9n, fork: { term: 1, index: 1, revision: 1 } });
+    await carryOutOrder(dir);
   });
 
-  afterEach(() => rmSync(folder, { recursive: true }));
+  afterEach(() => rmSync(dir, { recursive: true }));
 
   it("starts anew if the new data were half made, and keeps the former ones", async () => {
-    writeOrder(folder, AGAIN);
-    mkdirSync(join(folder, "recovery.new/state"), { recursive: true });
-    writeFileSync(join(folder, "recovery.new/state/CURRENT"), "half");
-    expect(await carryOutOrder(folder)).toBe("done");
+    writeOrder(dir, AGAIN);
+    mkdirSync(join(dir, "recovery.new/state"), { recursive: true });
+    writeFileSync(join(dir, "recovery.new/state/CURRENT"), "half");
+    expect(await carryOutOrder(dir)).toBe("done");
     expect([await revision("member"), await revision("former-1/member")]).toEqual([2000, 1000]);
   });
 
   it.each(["before", "after"])("goes on from %s the new data were put in place", async (moment) => {
-    if (moment === "before") renameSync(join(folder, "member"), join(folder, "recovery.new"));
-    rmSync(join(folder, "member.json"));
-    writeOrder(folder, { ...ORDER, revision: 5, isStaged: true });
-    await carryOutOrder(folder);
-    expect([await revision("member"), readMember(folder)?.clusterId, readOrder(folder)]).toEqual([
+    if (moment === "before") renameSync(join(dir, "member"), join(dir, "recovery.new"));
+    rmSync(join(dir, "member.json"));
+    writeOrder(dir, { ...ORDER, revision: 5, isStaged: true });
+    await carryOutOrder(dir);
+    expect([await revision("member"), readMember(dir)?.clusterId, readOrder(dir)]).toEqual([
       1000,
       0xbn,
       undefined,
@@ -51,9 +51,9 @@ describe("an interrupted recovery", () => {
   });
 
   it("is withdrawn if the data are corrupt, and moves nothing", async () => {
-    writeFileSync(join(folder, "member/state/CURRENT"), "damaged");
-    writeOrder(folder, AGAIN);
-    await expect(carryOutOrder(folder)).rejects.toThrow();
-    expect([readOrder(folder), existsSync(join(folder, "former-1"))]).toEqual([undefined, false]);
+    writeFileSync(join(dir, "member/state/CURRENT"), "damaged");
+    writeOrder(dir, AGAIN);
+    await expect(carryOutOrder(dir)).rejects.toThrow();
+    expect([readOrder(dir), existsSync(join(dir, "former-1"))]).toEqual([undefined, false]);
   });
 });

@@ -13,23 +13,23 @@ export type KnownTarget = BackupAccess & Partial<Pick<KnownBackups, "agent" | "c
 
 /** Returns every known backup target: those that the members in these directories have recorded, that of their agent, and that in this machine's settings. */
 export async function knownTargets(
-  folders: readonly string[],
+  directories: readonly string[],
 ): Promise<{ readonly targets: readonly KnownTarget[]; readonly gaps: readonly Gap[] }> {
   const gaps: Gap[] = [];
-  const remembered = folders.flatMap((folder) => {
+  const remembered = directories.flatMap((directory) => {
     try {
-      return readSources(folder).backups;
+      return readSources(directory).backups;
     } catch (error) {
-      const why = `the note of where they are can't be read in ${folder}: ${messageOf(error)}`;
+      const why = `the note of where they are can't be read in ${directory}: ${messageOf(error)}`;
       gaps.push({ name: BACKUP, why, need: "Say with --from where the backups are." });
       return [];
     }
   });
   const member = readableMember();
-  const backups = member && folders.includes(member.dataDir) ? member.backups : undefined;
+  const backups = member && directories.includes(member.dataDir) ? member.backups : undefined;
   const installed = backups && { ...backups, target: await addressOf(backups.target, backups.s3Files) };
   // The agent is queried too, because a member that has only just connected to it has recorded nothing yet.
-  const agentsTarget = await agentTarget(folders, installed);
+  const agentsTarget = await agentTarget(directories, installed);
   // A directory that no agent has made yet has no backups.
   const isUsed =
     installed !== undefined && (installed.target.startsWith("s3://") || existsSync(installed.target));
@@ -51,10 +51,10 @@ export async function knownTargets(
 }
 
 async function agentTarget(
-  folders: readonly string[],
+  directories: readonly string[],
   installed: BackupAccess | undefined,
 ): Promise<KnownTarget | undefined> {
-  for (const login of folders.flatMap((folder) => memberLogin(folder, "admin", "inner") ?? [])) {
+  for (const login of directories.flatMap((directory) => memberLogin(directory, "admin", "inner") ?? [])) {
     await using agents = await BrokerConnection.open({ ...login, timeout: "2" }).catch(() => undefined);
     const status = await agents?.status().catch(() => undefined);
     if (status !== undefined)

@@ -17,7 +17,7 @@ import { confirm } from "../../terminal/confirm";
 import { countOf } from "../../terminal/whole-number";
 import { HISTORY_HELP } from "../restore/restore-flags";
 import { keepSide, makeNewCluster } from "./carry-out-plan";
-import { becomeOwnerOfAll, foldersOf, readDirectory, witnessFilesOf } from "./directories";
+import { becomeOwnerOfAll, resolveDataDirectories, readDirectory, witnessFilesOf } from "./directories";
 import { findBackups, type BackupFlags, type FoundBackup } from "./find-backups";
 import { finishRecovery } from "./finish-recovery";
 import { expectVoters } from "./former-voters";
@@ -102,14 +102,14 @@ export function recoverCommand(): Command {
 }
 
 async function recover(flags: RecoverFlags): Promise<void> {
-  const folders = foldersOf(flags.dataDir);
-  await becomeOwnerOfAll(folders, flags);
+  const directories = resolveDataDirectories(flags.dataDir);
+  await becomeOwnerOfAll(directories, flags);
   if (flags.voters !== undefined)
     return say(
-      expectVoters(folders.map(dataPlaceAt), countOf("--voters", flags.voters), flags.dryRun === true),
+      expectVoters(directories.map(dataPlaceAt), countOf("--voters", flags.voters), flags.dryRun === true),
     );
   await using stack = new AsyncDisposableStack();
-  await new RecoveryRunner(folders, flags, stack).run();
+  await new RecoveryRunner(directories, flags, stack).run();
 }
 
 /** Drives the pure `planRecovery`: gathers the inputs that it requests, prints, prompts, and carries out the recovery intent. */
@@ -119,14 +119,14 @@ class RecoveryRunner {
   #hasWitnessFiles = false;
 
   constructor(
-    private readonly folders: readonly string[],
+    private readonly directories: readonly string[],
     private readonly flags: RecoverFlags,
     /** Holds the resources that must stay open until the recovery has ended. */
     private readonly stack: AsyncDisposableStack,
   ) {}
 
   async run(): Promise<void> {
-    const { folders, flags } = this;
+    const { directories, flags } = this;
     const options = {
       ...flags,
       name: flags.name ?? process.env["ETCD_NAME"],
@@ -142,7 +142,7 @@ class RecoveryRunner {
         ...gathered,
         options,
         revisionAfter,
-        directories: folders.map(readDirectory),
+        directories: directories.map(readDirectory),
       });
       this.#show(step);
       if (step.kind === "ask")
@@ -179,8 +179,8 @@ class RecoveryRunner {
 
   async #survey(): Promise<Survey> {
     const { dataDir: _, keep = false, ...connection } = this.flags;
-    this.#backups ??= await findBackups(this.folders, this.flags, this.stack);
-    return await survey(this.folders, this.#backups, connection, keep);
+    this.#backups ??= await findBackups(this.directories, this.flags, this.stack);
+    return await survey(this.directories, this.#backups, connection, keep);
   }
 
   async #runFinalStep(step: Exclude<RecoveryStep, { readonly kind: "ask" | "confirm" }>): Promise<void> {
@@ -203,10 +203,10 @@ class RecoveryRunner {
   }
 }
 
-async function finishEarlierRecovery(folder: string, isDryRun: boolean): Promise<void> {
-  say(`A recovery in ${folder} was confirmed, and has not finished.`);
+async function finishEarlierRecovery(directory: string, isDryRun: boolean): Promise<void> {
+  say(`A recovery in ${directory} was confirmed, and has not finished.`);
   if (isDryRun) return say("Without --dry-run, the command finishes it.");
   say("It goes on now, with the copy that was chosen then.");
-  await finishRecovery(dataPlaceAt(folder));
-  say(`Recovered: the member in ${folder} is the cluster now.`, NEXT_STEPS);
+  await finishRecovery(dataPlaceAt(directory));
+  say(`Recovered: the member in ${directory} is the cluster now.`, NEXT_STEPS);
 }

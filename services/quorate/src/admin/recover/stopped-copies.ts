@@ -19,28 +19,28 @@ import { surveyFromCopy, openMemberCopy, writtenAtIn, type StoppedMemberSurvey }
  */
 export async function readStopped(
   nodeDir: string,
-  folder: string,
+  directory: string,
   record: MemberRecord,
 ): Promise<StoppedMemberSurvey> {
-  await using copy = await openMemberCopy(nodeDir, join(folder, "recovery.look"));
-  return surveyFromCopy(copy, record, { where: nodeDir, folder, writtenAt: writtenAtIn(nodeDir, copy) });
+  await using copy = await openMemberCopy(nodeDir, join(directory, "recovery.look"));
+  return surveyFromCopy(copy, record, { where: nodeDir, directory, writtenAt: writtenAtIn(nodeDir, copy) });
 }
 
 /** Reads the quarantined data in a data directory. They are all that is left if the data that replace them are lost too early. */
-export async function readQuarantined(folder: string): Promise<SurveyResponse[]> {
+export async function readQuarantined(dir: string): Promise<SurveyResponse[]> {
   const nodeDirs = [
-    dataPlaceAt(folder).nodeDir,
-    ...formerNodeDirectories(folder),
-    ...replacedNodeDirectories(folder),
+    dataPlaceAt(dir).nodeDir,
+    ...formerNodeDirectories(dir),
+    ...replacedNodeDirectories(dir),
   ];
   const results: SurveyResponse[] = [];
   for (const directory of [...nodeDirs.slice(1), ...nodeDirs.filter(existsSync).flatMap(quarantinedIn)]) {
-    const relativePath = relative(folder, directory).replace(/\/member$/, "");
+    const relativePath = relative(dir, directory).replace(/\/member$/, "");
     try {
       if (!hasBegun(directory)) continue;
       const { copy, cluster, memberId, ...details } = await readStopped(
         directory,
-        folder,
+        dir,
         readRecord(directory),
       );
       const name = `${copy.name}/${relativePath}`;
@@ -48,7 +48,7 @@ export async function readQuarantined(folder: string): Promise<SurveyResponse[]>
       results.push({ ...details, copy: { ...copy, name, where: `quarantined in ${directory}`, quarantined } });
     } catch (error) {
       results.push({
-        gap: { name: `${basename(folder)}/${relativePath}`, why: `it can't be used: ${messageOf(error)}` },
+        gap: { name: `${basename(dir)}/${relativePath}`, why: `it can't be used: ${messageOf(error)}` },
       });
     }
   }

@@ -39,31 +39,31 @@ const SURVEY_TIMEOUT_MS = 8000;
  * @param ignoresOthers See {@link buildSurvey}.
  */
 export async function survey(
-  folders: readonly string[],
+  directories: readonly string[],
   backups: readonly SurveyResponse[],
   flags: ConnectionFlags,
   ignoresOthers: boolean,
 ): Promise<Survey> {
   const inUse: SurveyResponse[] = [];
   const empty: Gap[] = [];
-  for (const folder of folders) {
-    const results = await surveyDirectory(folder, flags);
+  for (const directory of directories) {
+    const results = await surveyDirectory(directory, flags);
     pushAll(inUse, results);
     if (results.length === 0)
       empty.push({
-        name: folder,
-        why: existsSync(folder) ? "no member has data in use there" : "it doesn't exist",
+        name: directory,
+        why: existsSync(directory) ? "no member has data in use there" : "it doesn't exist",
       });
   }
   const quarantined: SurveyResponse[] = [];
-  for (const folder of folders) pushAll(quarantined, await readQuarantined(folder));
+  for (const directory of directories) pushAll(quarantined, await readQuarantined(directory));
   const localCopy = inUse.find(({ members }) => members?.length)?.copy;
   // With shared brokers, no member listens at a peer URL. Those brokers have been queried already.
-  const usesSharedBrokers = localCopy?.folder !== undefined && memberLogin(localCopy.folder) === undefined;
+  const usesSharedBrokers = localCopy?.directory !== undefined && memberLogin(localCopy.directory) === undefined;
   const queryMember = async (member: KnownMember): Promise<SurveyResponse> =>
     usesSharedBrokers
       ? { gap: { name: member.name, memberId: member.id, why: "it doesn't answer at the brokers" } }
-      : ((await queryRetiredCopy(member, folders)) ?? (await queryAtAddresses(member, flags)));
+      : ((await queryRetiredCopy(member, directories)) ?? (await queryAtAddresses(member, flags)));
   const responses = { inUse, backups, quarantined };
   pushAll(inUse, await Promise.all(membersToAsk(responses).map(queryMember)));
   const joined = buildSurvey(responses, ignoresOthers);
@@ -85,8 +85,8 @@ export function surveyLines({ copies, gaps }: Survey): string[] {
   ];
 }
 
-async function surveyDirectory(folder: string, flags: ConnectionFlags): Promise<SurveyResponse[]> {
-  const dataDir = dataPlaceAt(folder);
+async function surveyDirectory(directory: string, flags: ConnectionFlags): Promise<SurveyResponse[]> {
+  const dataDir = dataPlaceAt(directory);
   const { nodeDir } = dataDir;
   if (!hasBegun(nodeDir)) return [];
   const record = dataDir.read();
@@ -94,8 +94,8 @@ async function surveyDirectory(folder: string, flags: ConnectionFlags): Promise<
   if (memberId === undefined) return [];
   const name = record.identity?.name ?? hexId(memberId);
   // The secret in a member's directory lets the directory's owner query the members directly, without a user or a certificate.
-  const login = memberLogin(folder, "admin", "inner");
-  const lockHolderPid = holderOf(folder);
+  const login = memberLogin(directory, "admin", "inner");
+  const lockHolderPid = holderOf(directory);
   const [brokerStatus] = (login && (await requestNodeStatuses(login, [memberId]).catch(() => []))) ?? [];
   if (brokerStatus !== undefined || lockHolderPid !== undefined) {
     const memberSurvey = await askForSurvey(nodeDir, SURVEY_TIMEOUT_MS).catch(() => undefined);
@@ -113,30 +113,30 @@ async function surveyDirectory(folder: string, flags: ConnectionFlags): Promise<
     if (ownStatus === undefined)
       return [
         {
-          gap: { name, memberId, why: `process ${lockHolderPid} uses ${folder}, and doesn't answer`, mayRun: true },
+          gap: { name, memberId, why: `process ${lockHolderPid} uses ${directory}, and doesn't answer`, mayRun: true },
         },
       ];
-    const { copy, ...response } = surveyFromStatus(ownStatus, record, folder);
+    const { copy, ...response } = surveyFromStatus(ownStatus, record, directory);
     return [
       { ...response, copy: { ...copy, writtenAt: memberSurvey?.writtenAt } },
       ...peerStatuses.map((status) => surveyFromStatus(status, record, undefined)),
     ];
   }
   try {
-    const { copy, ...details } = await readStopped(nodeDir, folder, record);
+    const { copy, ...details } = await readStopped(nodeDir, directory, record);
     const stoppedCopy = {
       ...details,
-      copy: { ...copy, name: record.identity?.name ?? copy.name, memberId, where: `stopped, in ${folder}` },
+      copy: { ...copy, name: record.identity?.name ?? copy.name, memberId, where: `stopped, in ${directory}` },
     };
-    return [stoppedCopy, ...(memberLogin(folder) === undefined ? await querySharedBrokers(stoppedCopy, record, flags) : [])];
+    return [stoppedCopy, ...(memberLogin(directory) === undefined ? await querySharedBrokers(stoppedCopy, record, flags) : [])];
   } catch (error) {
-    const need = `The data in ${folder} may have more. Run the command as root, with the member's build and with room on that disk.`;
+    const need = `The data in ${directory} may have more. Run the command as root, with the member's build and with room on that disk.`;
     return [
       {
         gap: {
           name,
           memberId,
-          why: `${folder} can't be used: ${messageOf(error)}`,
+          why: `${directory} can't be used: ${messageOf(error)}`,
           ...(mayBeIntact(error) && { need }),
         },
       },
@@ -186,10 +186,10 @@ async function requestNodeStatuses(login: ConnectionFlags, members: readonly big
 /** Queries a member that is waiting with retired data, through the broker of a member on this machine. */
 async function queryRetiredCopy(
   { id, name }: KnownMember,
-  folders: readonly string[],
+  directories: readonly string[],
 ): Promise<SurveyResponse | undefined> {
   // Of the logins that commands use, only the one for backups may send extension requests to a member.
-  for (const login of folders.flatMap((folder) => memberLogin(folder, "backup", "inner") ?? [])) {
+  for (const login of directories.flatMap((directory) => memberLogin(directory, "backup", "inner") ?? [])) {
     await using broker = await BrokerConnection.open(login, "backup").catch(() => undefined);
     if (broker === undefined) continue;
     const response = await requestOnce(
@@ -207,8 +207,8 @@ async function queryRetiredCopy(
 }
 
 /** Returns the pid of the process that has the member's log open. A member opens its log after its broker has started. */
-export function holderOf(folder: string): number | undefined {
-  return lockHolder(join(dataPlaceAt(folder).nodeDir, LOG_DIRECTORY, "LOCK"));
+export function holderOf(directory: string): number | undefined {
+  return lockHolder(join(dataPlaceAt(directory).nodeDir, LOG_DIRECTORY, "LOCK"));
 }
 
 async function queryAtAddresses(

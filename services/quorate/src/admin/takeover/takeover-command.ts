@@ -13,14 +13,14 @@ import { exitCodeOf, formatOf, renderFindings } from "../check/check-output";
 const SAME_OPTIONS = "It takes the flags, ETCD_* variables or --config-file of the etcd on this machine.";
 /** How much the preparation lowers its CPU priority, so that etcd comes first. With an even lower priority, a starting member would wait for this process on a busy machine. */
 const NICENESS = 5;
-const FOLDER_FLAGS = ["name", "data-dir", "wal-dir"];
+const DIRECTORY_FLAGS = ["name", "data-dir", "wal-dir"];
 
-interface FolderFlags {
+interface DirectoryFlags {
   readonly dataDir?: string;
   readonly configFile?: string;
 }
 
-interface PrepareFlags extends FolderFlags {
+interface PrepareFlags extends DirectoryFlags {
   readonly rate?: string;
   readonly follow?: boolean;
   readonly hashKv?: boolean;
@@ -58,7 +58,7 @@ export function takeoverProgram(): Command {
   return program;
 }
 
-function flagsOfEtcd(args: readonly string[], { dataDir, configFile }: FolderFlags): string[] {
+function flagsOfEtcd(args: readonly string[], { dataDir, configFile }: DirectoryFlags): string[] {
   return [
     ...(dataDir === undefined ? [] : [`--data-dir=${dataDir}`]),
     ...(configFile === undefined ? [] : [`--config-file=${configFile}`]),
@@ -68,7 +68,7 @@ function flagsOfEtcd(args: readonly string[], { dataDir, configFile }: FolderFla
 
 async function check(
   args: readonly string[],
-  flags: FolderFlags & { readonly output: string },
+  flags: DirectoryFlags & { readonly output: string },
 ): Promise<void> {
   const format = formatOf(flags.output);
   const { parsed, isPartial, findings } = optionsToCheck(flagsOfEtcd(args, flags));
@@ -116,7 +116,7 @@ function optionsToCheck(args: readonly string[]): {
     parsed = tryParse(isAccepted);
   }
   const isPartial = parsed === undefined;
-  parsed ??= tryParse(({ name }) => FOLDER_FLAGS.includes(name), true);
+  parsed ??= tryParse(({ name }) => DIRECTORY_FLAGS.includes(name), true);
   const findings = [
     ...[...new Set(refused)].map((text) =>
       failure("flags", { text: text.replace(/\.$/, ""), remedy: "A member doesn't start with this." }),

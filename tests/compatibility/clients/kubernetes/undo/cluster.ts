@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { saveSnapshot } from "../../../../harness/etcd-snapshot";
 import { EtcdServer } from "../../../../harness/etcd-server";
 import { MemberCluster } from "../../../../harness/member-cluster";
-import { temporaryFolder } from "../../../../harness/temporary-directory";
+import { temporaryDirectory } from "../../../../harness/temporary-directory";
 import { ControlPlane } from "../control-plane";
 import { ControllerProbes } from "./controller-probes";
 import { WIDGET_DEFINITION } from "./manifests";
@@ -42,8 +42,8 @@ export class Cluster implements AsyncDisposable {
     await using owned = new AsyncDisposableStack();
     const address =
       store === "etcd" ? owned.use(await EtcdServer.start(1)).address : await startMember(owned);
-    const folder = owned.use(await temporaryFolder("encryption"));
-    const flags = [...SERVER_FLAGS, ...(await encryptionFlags(encryption, folder.path))];
+    const directory = owned.use(await temporaryDirectory("encryption"));
+    const flags = [...SERVER_FLAGS, ...(await encryptionFlags(encryption, directory.path))];
     const plane = owned.use(
       await ControlPlane.start({ endpoints: [[`http://${address}`]], flags, hasControllers: false }),
     );
@@ -52,7 +52,7 @@ export class Cluster implements AsyncDisposable {
     await plane.kubectl(0, ["wait", "--for=condition=Established", "--timeout=50s", "crd", "--all"]);
     plane.startControllers(CONTROLLER_FLAGS);
     await ControllerProbes.install(new NamespaceApi(plane, "probes"));
-    return new Cluster(owned.move(), plane, address, store === "etcd" ? folder.path : undefined);
+    return new Cluster(owned.move(), plane, address, store === "etcd" ? directory.path : undefined);
   }
 
   /** Returns the flags by which an undo will find a revision that has just been current. At etcd it saves a snapshot for that. */
