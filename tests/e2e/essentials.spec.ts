@@ -31,9 +31,9 @@ describe("three members", () => {
 
   beforeAll(async () => {
     cluster = await MemberCluster.plan({ members: 3 });
-    cluster.startFounders();
+    cluster.startInitialMembers();
     leader = await cluster.leader();
-    followers = cluster.founders.filter((name) => name !== leader);
+    followers = cluster.initialMembers.filter((name) => name !== leader);
     const [first, second] = followers.map((name) => cluster.planOf(name).address) as [string, string];
     writer = new EtcdClient({ address: first });
     reader = new EtcdClient({ address: second });

@@ -97,14 +97,14 @@ export class GuardedCluster implements AsyncDisposable {
 
   async #startAll(): Promise<void> {
     mkdirSync(join(this.directory.path, "logs"));
-    const founders = "n1=a1,n2=a2,n3=a3";
-    await this.allowNodes(founders);
+    const initialMembers = "n1=a1,n2=a2,n3=a3";
+    await this.allowNodes(initialMembers);
     const config = join(this.directory.path, "broker.conf");
     const listen = `listen: "${new URL(this.brokerUrl).host}"`;
     writeFileSync(config, `${listen}\nmax_payload: 8MB\ninclude "permissions.conf"\n`);
     this.#startProcess("broker", ["nats-server", "-c", config]);
-    for (const [name, id] of founders.split(",").map((entry) => entry.split("=") as [string, string]))
-      this.startNode(name, id, ["--initial-cluster", founders, "--initial-cluster-state", "new"]);
+    for (const [name, id] of initialMembers.split(",").map((entry) => entry.split("=") as [string, string]))
+      this.startNode(name, id, ["--initial-cluster", initialMembers, "--initial-cluster-state", "new"]);
     const names = (name: string): string[] => ["--name", name, "--cluster", NAME];
     const eventSubjects = ["--event-subjects", "on"];
     this.#startProcess("fanout1", [

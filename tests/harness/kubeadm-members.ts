@@ -53,11 +53,11 @@ export class KubeadmMembers implements AsyncDisposable {
     writeCertificates(directory.path);
     const ports = await freePorts(9);
     const nodes = [0, 1, 2].map((index) => ({ name: `cp${index + 1}`, ports: ports.slice(3 * index, 3 * index + 3) }));
-    const founders = nodes.map(({ name, ports }) => `${name}=https://127.0.0.2:${ports[1]}`).join();
+    const initialMembers = nodes.map(({ name, ports }) => `${name}=https://127.0.0.2:${ports[1]}`).join();
     const members = nodes.map(({ name, ports }) => {
       const flags = kubeadmFlags().map((flag) =>
         flag.startsWith("--initial-cluster=")
-          ? `--initial-cluster=${founders}`
+          ? `--initial-cluster=${initialMembers}`
           : flag
               .replace("=cp1", `=${name}`)
               .replaceAll("10.0.0.11", "127.0.0.2")

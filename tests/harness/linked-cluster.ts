@@ -66,7 +66,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   readonly directLinks: TcpLink[] = [];
   readonly #directPorts = new Map<string, number>();
   readonly #clusterId = randomId();
-  #founders: readonly { readonly name: string; readonly memberId: string }[] = [];
+  #initialMembers: readonly { readonly name: string; readonly memberId: string }[] = [];
   #gatewayPorts: readonly number[] = [];
   #joinedCount = 0;
 
@@ -232,18 +232,18 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
 
   async #startAll(): Promise<void> {
     const { members, fanouts, gateways } = this.options;
-    this.#founders = Array.from({ length: members }, (_, index) => {
+    this.#initialMembers = Array.from({ length: members }, (_, index) => {
       return { name: `n${index + 1}`, memberId: randomId() };
     });
     this.#gatewayPorts = await freePorts(gateways);
-    for (const [index, member] of this.#founders.entries())
+    for (const [index, member] of this.#initialMembers.entries())
       await this.#startMember(member, index, this.#initialClusterFlags("new"));
     for (let index = 0; index < fanouts; index += 1) await this.#startFanout(`fanout${index + 1}`);
     for (let index = 0; index < gateways; index += 1) await this.#startGateway(`gateway${index + 1}`, index);
     for (const gateway of this.namesOf("kv-gateway"))
       await untilWritable(this.address(gateway), START_WITHIN_MS, this.#clientOptions);
     // From now on, a member without data has lost them and must not vote like a new member.
-    for (const [index, { name, memberId }] of this.#founders.entries()) {
+    for (const [index, { name, memberId }] of this.#initialMembers.entries()) {
       const url = await this.#urlOf(name, index);
       this.kept(name).replan({ command: this.#nodeCommand(name, memberId, url, this.#initialClusterFlags("existing")) });
     }
@@ -260,7 +260,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   }
 
   #initialClusterFlags(state: "new" | "existing"): readonly string[] {
-    const initial = this.#founders.map(({ name, memberId }) => `${name}=${memberId}`).join(",");
+    const initial = this.#initialMembers.map(({ name, memberId }) => `${name}=${memberId}`).join(",");
     return ["--initial-cluster", initial, "--initial-cluster-state", state];
   }
 
@@ -280,7 +280,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   }
 
   #nodeCommand(name: string, memberId: string, url: string, flags: readonly string[]): readonly string[] {
-    const index = this.#founders.findIndex((founder) => founder.name === name);
+    const index = this.#initialMembers.findIndex((initialMember) => initialMember.name === name);
     const namesGateway = this.options.certificates !== undefined && index in this.#gatewayPorts;
     return [
       ...[nodeExecutable, serviceMain("raft-node")],
@@ -307,7 +307,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   async #startGateway(name: string, index: number): Promise<void> {
     const clientUrl = this.#clientUrl(index);
     const tls = tlsFiles(this.options, "server");
-    const home = this.#founders[index % this.#founders.length]!.memberId;
+    const home = this.#initialMembers[index % this.#initialMembers.length]!.memberId;
     const flags = [
       ...["--name", name, "--cluster", NAME, "--nats-url", await this.#allUrls(name)],
       ...["--listen-client-urls", clientUrl, "--advertise-client-urls", clientUrl, "--home-member", home],

@@ -104,7 +104,7 @@ export class MemberCluster implements AsyncDisposable {
     const plans = endpoints.map(({ name, address, listenPeerUrl, peerUrl, natsUrl, environment }, index) => {
       const dataDir = join(directory.path, name);
       const clientUrl = `${scheme}://${address}`;
-      const isFounder = index < options.members;
+      const isInitialMember = index < options.members;
       return {
         name,
         address,
@@ -116,8 +116,8 @@ export class MemberCluster implements AsyncDisposable {
           ...["--name", name, "--data-dir", dataDir, "--initial-cluster-token", TOKEN],
           ...["--listen-client-urls", clientUrl, "--advertise-client-urls", clientUrl],
           ...["--listen-peer-urls", listenPeerUrl, "--initial-advertise-peer-urls", peerUrl],
-          ...["--initial-cluster", initialCluster(isFounder ? options.members : index + 1)],
-          ...["--initial-cluster-state", isFounder ? "new" : "existing"],
+          ...["--initial-cluster", initialCluster(isInitialMember ? options.members : index + 1)],
+          ...["--initial-cluster-state", isInitialMember ? "new" : "existing"],
           ...["--listen-nats-url", natsUrl],
           ...(certificates === undefined ? [] : memberTlsFlags(certificates)),
           ...(options.flags ?? []),
@@ -128,7 +128,7 @@ export class MemberCluster implements AsyncDisposable {
   }
 
   /** The names of the initial members. */
-  get founders(): readonly string[] {
+  get initialMembers(): readonly string[] {
     return this.plans.slice(0, this.options.members).map(({ name }) => name);
   }
 
@@ -164,7 +164,7 @@ export class MemberCluster implements AsyncDisposable {
   /** Returns the leader, once all initial members are serving, agree on it and know each other's addresses. */
   async leader(): Promise<string> {
     const tls = clientTls(this.options.certificates);
-    const clients = this.founders.map((name) => new EtcdClient({ address: this.planOf(name).address, tls }));
+    const clients = this.initialMembers.map((name) => new EtcdClient({ address: this.planOf(name).address, tls }));
     try {
       return await eventually("the members to agree on a leader", { withinMs: ALL_SERVE_MS }, async () => {
         const statuses = await Promise.all(clients.map((client) => client.status(1000)));
@@ -172,7 +172,7 @@ export class MemberCluster implements AsyncDisposable {
         if (others.length > 0) return undefined;
         const ids = statuses.map(({ header }) => `${header?.memberId}`);
         if (!(await knowEachOther(clients, ids))) return undefined;
-        return this.founders[statuses.findIndex(({ header }) => `${header?.memberId}` === leader)];
+        return this.initialMembers[statuses.findIndex(({ header }) => `${header?.memberId}` === leader)];
       });
     } finally {
       for (const client of clients) client.close();
@@ -204,8 +204,8 @@ export class MemberCluster implements AsyncDisposable {
     this.#running.set(name, { child, output: new CapturedOutput(child) });
   }
 
-  startFounders(): void {
-    for (const name of this.founders) this.start(name);
+  startInitialMembers(): void {
+    for (const name of this.initialMembers) this.start(name);
   }
 
   /** The log since the last start. */

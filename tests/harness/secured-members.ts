@@ -47,10 +47,10 @@ export class SecuredMembers implements OperatedCluster, AsyncDisposable {
 
   /** Starts the initial members, turns users on, and writes a first key. */
   async found(): Promise<void> {
-    this.members.startFounders();
+    this.members.startInitialMembers();
     await this.operator.enableUsers("m1");
     await this.operator.write("m1");
-    await this.operator.untilWhole(this.members.founders);
+    await this.operator.untilWhole(this.members.initialMembers);
   }
 
   get names(): readonly string[] {

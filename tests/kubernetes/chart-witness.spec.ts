@@ -8,7 +8,7 @@ describe("the chart with two members and a witness", () => {
   const scene = new Scene();
   const { cluster } = scene;
   const release = new Release(scene, "stacked", "store");
-  let founders: string[];
+  let initialMembers: string[];
 
   async function untilProtected(): Promise<string[]> {
     const ids = await release.untilSettled(2);
@@ -25,17 +25,17 @@ describe("the chart with two members and a witness", () => {
     await release.install(
       "members.founders=2,members.replicas=2,witness.claimName=backups,backups.enabled=false",
     );
-    founders = await untilProtected();
+    initialMembers = await untilProtected();
   });
 
   scene.step("restarts one member after the other", async () => {
     await release.upgrade("members.settings.auto-compaction-retention=1h");
-    expect(await untilProtected()).toEqual(founders);
+    expect(await untilProtected()).toEqual(initialMembers);
   });
 
   scene.step("replaces a member whose volume is deleted", async () => {
     await release.kubectl(`delete pvc/data-${NAME}-0 pod/${NAME}-0`);
-    await until("a new member", async () => (await release.members()).every(({ id }) => id !== founders[0]));
-    expect(await untilProtected()).toEqual([expect.any(String), founders[1]]);
+    await until("a new member", async () => (await release.members()).every(({ id }) => id !== initialMembers[0]));
+    expect(await untilProtected()).toEqual([expect.any(String), initialMembers[1]]);
   });
 });

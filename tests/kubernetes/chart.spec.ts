@@ -9,7 +9,7 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
   const scene = new Scene();
   const { cluster } = scene;
   let release = new Release(scene, topology, "store");
-  let founders: string[];
+  let initialMembers: string[];
   let backup: string;
   let giveUpWritesSinceBackup: () => Promise<void>;
 
@@ -19,7 +19,7 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
       return (await release.pods("member")).every(({ metadata }) => Number(metadata.name.at(-1)) < count);
     });
     expect(await until("the members", () => release.members())).toHaveLength(count);
-    expect(await release.untilSettled(count)).toEqual(founders.slice(0, count));
+    expect(await release.untilSettled(count)).toEqual(initialMembers.slice(0, count));
   }
 
   scene.step("serves with only a memory limit, and with a backup target that is away", async () => {
@@ -36,7 +36,7 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
     await release.install(
       `members.resources.limits.memory=768Mi,backups.credentialsSecret=s3,backups.target=${target}`,
     );
-    founders = await release.untilSettled(3);
+    initialMembers = await release.untilSettled(3);
     await until("the report of an agent", async () =>
       /ECONNREFUSED/.test(await release.quorate("backup status").catch(String)),
     );
@@ -67,7 +67,7 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
 
   scene.step("grows to five, and each member joins once", async () => {
     await release.upgrade("members.replicas=5");
-    expect((await release.untilSettled(5)).slice(0, 3)).toEqual(founders);
+    expect((await release.untilSettled(5)).slice(0, 3)).toEqual(initialMembers);
     for (const ordinal of [3, 4])
       expect(
         (await release.kubectl(`logs ${NAME}-${ordinal} -c member`)).match(/admitted as a learner/g),
@@ -88,7 +88,7 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
 
   scene.step("grows beyond Helm's number with kubectl scale, on the old volumes", async () => {
     await release.kubectl(`scale statefulset ${NAME} --replicas 4`);
-    founders = await release.untilSettled(4);
+    initialMembers = await release.untilSettled(4);
     await release.upgrade("members.replicas=3", "--force-conflicts");
     await expectLeaving(3);
   });
@@ -99,13 +99,13 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
     await release.kubectl(`scale statefulset ${NAME} --replicas 0`);
     await until("the end of all members", async () => (await release.pods("member")).length === 0);
     await release.kubectl(`scale statefulset ${NAME} --replicas 3`);
-    expect(await release.untilSettled(3)).toEqual(founders.slice(0, 3));
+    expect(await release.untilSettled(3)).toEqual(initialMembers.slice(0, 3));
   });
 
   scene.step("keeps its members when a node is drained", async () => {
     expect((await release.pods("member")).map(({ spec }) => spec.nodeName)).toContain("node2");
     await shell("kubectl drain node2 --delete-emptydir-data; kubectl uncordon node2");
-    expect(await release.untilSettled(3)).toEqual(founders.slice(0, 3));
+    expect(await release.untilSettled(3)).toEqual(initialMembers.slice(0, 3));
   });
 
   scene.step("is restored into an empty namespace by one command", async () => {
@@ -129,13 +129,13 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
     // The new release sets only a memory request, which is above the default limit.
     await release.follow("sed -i 's/limits:/requests:/; s/768Mi/1100Mi/' values.yaml");
     await release.restore(backup, "--set backups.credentialsSecret=");
-    founders = await release.untilSettled(3);
+    initialMembers = await release.untilSettled(3);
   });
 
   scene.step("replaces a member whose volume is deleted, and doesn't restore it again", async () => {
     await release.kubectl(`delete pvc/data-${NAME}-1 pod/${NAME}-1`);
-    await until("a new member", async () => (await release.members()).every(({ id }) => id !== founders[1]));
-    expect(await release.untilSettled(3)).toEqual([founders[0], expect.any(String), founders[2]]);
+    await until("a new member", async () => (await release.members()).every(({ id }) => id !== initialMembers[1]));
+    expect(await release.untilSettled(3)).toEqual([initialMembers[0], expect.any(String), initialMembers[2]]);
     expect(await release.kubectl(`logs ${NAME}-1 -c member`)).not.toContain("restored the backup");
   });
 
@@ -145,10 +145,10 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
     await giveUpWritesSinceBackup();
     await release.remove();
     await release.restore(backup);
-    founders = await release.untilSettled(3);
+    initialMembers = await release.untilSettled(3);
     await scene.write();
     await release.upgrade("backups.restore=");
-    expect(await release.untilSettled(3)).toEqual(founders);
+    expect(await release.untilSettled(3)).toEqual(initialMembers);
     expect((await scene.call((client) => client.range({ key }))).kvs).toEqual([]);
   });
 });

@@ -29,7 +29,7 @@ async function main(): Promise<void> {
   if (!(bytes > 0)) throw new TypeError("The size must be above 0.");
   const flags = ["--quota-backend-bytes", `${Math.ceil(bytes + 8 * 2 ** 30)}`];
   await using cluster = await MemberCluster.plan({ members: 1, flags }, 1);
-  cluster.startFounders();
+  cluster.startInitialMembers();
   await cluster.leader();
   using store = new BigStore(cluster, Math.ceil(bytes / VALUE_BYTES / FILL_STEPS) * FILL_STEPS);
   await store.fill();

@@ -83,7 +83,7 @@ async function main(): Promise<void> {
     members: 1,
     flags: [...SMALL_BALLAST, "--quota-backend-bytes", `${8 * 1024 ** 3}`],
   });
-  members.startFounders();
+  members.startInitialMembers();
   const name = await members.leader();
   const { natsUrl, address, dataDir } = members.planOf(name);
   await using client = await QuorateClient.connect({ servers: natsUrl, cluster: members.name });

@@ -106,7 +106,7 @@ class Bench {
       return `${without.toFixed(1)} → ${withAgent.toFixed(1)} (${(withAgent / without).toFixed(2)})`;
     };
     const leader = await this.members.leader();
-    for (const [at, name] of this.members.founders.entries())
+    for (const [at, name] of this.members.initialMembers.entries())
       this.note(
         `${name}${name === leader ? ", the leader" : ""}: % of a core`,
         pair(({ members }) => members[at]!),
@@ -121,7 +121,7 @@ class Bench {
   async #cost(): Promise<Cost> {
     const groups = [
       [this.agent.pid!],
-      ...this.members.founders.map((name) => processTree(this.members.pidOf(name)!)),
+      ...this.members.initialMembers.map((name) => processTree(this.members.pidOf(name)!)),
     ];
     const before = groups.map(threadUsage);
     const { writes } = await this.traffic.run(ROUND_SECONDS);
@@ -137,7 +137,7 @@ class Bench {
     await this.traffic.run(seconds);
     this.note("agent: peak MiB", peakMemoryMib(this.agent.pid!).toFixed(0));
     const killedAt = performance.now();
-    await Promise.all([this.agent.kill(), ...this.members.founders.map((name) => this.members.kill(name))]);
+    await Promise.all([this.agent.kill(), ...this.members.initialMembers.map((name) => this.members.kill(name))]);
     await load.stop();
     const { revision } = chainTo(await this.backups(), "newest");
     const firstLost = load.acknowledged.find((write) => write.revision > revision);
@@ -192,7 +192,7 @@ async function main(): Promise<void> {
   const members = stack.use(
     await MemberCluster.plan({ members: 3, flags: ["--quota-backend-bytes", `${8 * 2 ** 30}`] }),
   );
-  members.startFounders();
+  members.startInitialMembers();
   await members.leader();
   const addresses = members.plans.map(({ address }) => address);
   await fill(addresses[0]!, megabytes * 1e6 - nodes * 10 * VALUE_BYTES);

@@ -36,7 +36,7 @@ async function main(): Promise<void> {
   const minio = stack.use(await startObjectStorage(MINIO));
   const proxy = stack.use(await BucketProxy.start(minio.endpoint, delayMs));
   const members = stack.use(await MemberCluster.plan({ members: 1 }));
-  members.startFounders();
+  members.startInitialMembers();
   await members.leader();
   const { address, dataDir } = members.planOf("m1");
   const client = stack.adopt(new EtcdClient({ address }), (one) => one.close());

@@ -119,7 +119,7 @@ async function startEtcd(cleanUp: AsyncDisposableStack, members: number): Promis
 async function startQuorate(...how: Parameters<typeof startStackedMembers>): Promise<Target> {
   const { cluster } = await startStackedMembers(...how);
   const { address } = cluster.planOf(await cluster.leader());
-  return { address, pids: cluster.founders.map((name) => cluster.pidOf(name)!) };
+  return { address, pids: cluster.initialMembers.map((name) => cluster.pidOf(name)!) };
 }
 
 main().catch((error: unknown) => {

@@ -21,9 +21,9 @@ export async function startStackedMembers(
   const cluster = cleanUp.use(
     await MemberCluster.plan({ ...options, program: serviceMain("quorate", build) }),
   );
-  cluster.startFounders();
+  cluster.startInitialMembers();
   await cluster.leader();
-  return { cluster, pids: () => cluster.founders.flatMap((name) => processTree(cluster.pidOf(name)!)) };
+  return { cluster, pids: () => cluster.initialMembers.flatMap((name) => processTree(cluster.pidOf(name)!)) };
 }
 
 /** What clients need at members that are set up as in production. */

@@ -64,7 +64,7 @@ export async function startStackedTargets(
     const options = { ...cluster, build: directory };
     const { cluster: members, pids } = await startStackedMembers(cleanUp, options);
     const leader = async (): Promise<string> => members.planOf(await members.leader()).address;
-    const all = members.founders.map((name) => members.planOf(name).address);
+    const all = members.initialMembers.map((name) => members.planOf(name).address);
     targets.push(
       targetOf(directory === undefined ? "quorate" : `quorate (${basename(directory)})`, all, leader, pids),
     );

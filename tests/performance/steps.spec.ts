@@ -46,7 +46,7 @@ describe("the steps in all threads of three members", () => {
     // A long election timeout keeps the leader on a busy machine, and makes heartbeats rare.
     const flags = ["--election-timeout", "3000"];
     cluster = cleanUp.use(await MemberCluster.plan({ members: 3, environment, flags }));
-    cluster.startFounders();
+    cluster.startInitialMembers();
     leader = await cluster.leader();
     const { address } = cluster.planOf(leader);
     client = cleanUp.adopt(new EtcdClient({ address }), (opened) => opened.close());
@@ -133,14 +133,14 @@ describe("the steps in all threads of three members", () => {
     expectWatchedPutAtMost([leader], { messages: 5, clones: 0, turns: 2, writes: 6, copies: 25 }));
 
   it("don't grow for a put with a watcher at each member", () =>
-    expectWatchedPutAtMost(cluster.founders, { messages: 13, clones: 0, turns: 4, writes: 17, copies: 51 }));
+    expectWatchedPutAtMost(cluster.initialMembers, { messages: 13, clones: 0, turns: 4, writes: 17, copies: 51 }));
 });
 
 describe("three idle members with TLS, and with the watches of Kubernetes", () => {
   it("wake their main threads less than 60 times a second", async () => {
     await using certificates = await certificatesDirectory();
     await using cluster = await MemberCluster.plan({ members: 3, certificates: certificates.path });
-    cluster.startFounders();
+    cluster.startInitialMembers();
     await cluster.leader();
     using traffic = new ClusterTraffic(
       cluster.plans.map(({ address }) => address),
@@ -148,7 +148,7 @@ describe("three idle members with TLS, and with the watches of Kubernetes", () =
       certificates.path,
     );
     await traffic.prepare();
-    const pids = cluster.founders.map((name) => cluster.pidOf(name)!);
+    const pids = cluster.initialMembers.map((name) => cluster.pidOf(name)!);
     const wakeUps = () =>
       [...threadUsage(pids)]
         .filter(([thread]) => pids.includes(Number.parseInt(thread)))

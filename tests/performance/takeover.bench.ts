@@ -138,7 +138,7 @@ async function prepare(members: MemberCluster, writers: Writers): Promise<void> 
   );
   for (const round of ["preparing", "preparing again"]) {
     const from = performance.now();
-    const all = members.founders.map((name) => members.takeover(name, "prepare", "--rate", "0").ended);
+    const all = members.initialMembers.map((name) => members.takeover(name, "prepare", "--rate", "0").ended);
     for (const { exitCode, stderr } of await Promise.all(all)) if (exitCode !== 0) throw new Error(stderr);
     say(
       `${round}, all members at once and without a limit: ${((performance.now() - from) / 1000).toFixed(1)} s`,
@@ -169,7 +169,7 @@ async function main(): Promise<void> {
   await using members = await MemberCluster.plan({ members: 3, flags: FLAGS });
   await using etcd = new EtcdMembers(members);
   using stack = new DisposableStack();
-  const names = members.founders;
+  const names = members.initialMembers;
   const clients = members.plans.map(({ address }) =>
     stack.adopt(new EtcdClient({ address }), (each) => each.close()),
   );
@@ -201,7 +201,7 @@ async function main(): Promise<void> {
       const first = writers.times.length - 1;
       const stoppedAt = new Date().toISOString();
       await Promise.all(names.map((name) => etcd.end(name, "SIGKILL")));
-      members.startFounders();
+      members.startInitialMembers();
       await writers.untilAcknowledged(200);
       say(`${way}: ${writers.longestGap(first).toFixed(1)} s without a write`);
       if (values.logs) console.log(`etcd was stopped at ${stoppedAt}`);

@@ -67,7 +67,7 @@ async function main(): Promise<void> {
   const seconds = Number(values.seconds);
   if (![callers, rounds, seconds].every((n) => n > 0)) throw new TypeError("All numbers must be above 0.");
   await using members = await MemberCluster.plan({ members: 1 });
-  members.startFounders();
+  members.startInitialMembers();
   await members.leader();
   const { address } = members.planOf("m1");
   const users = new Users(new HttpCaller(address));

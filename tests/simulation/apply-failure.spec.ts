@@ -212,9 +212,9 @@ describe("entries that leaders create", () => {
     async (kind) => {
       const cluster = new SmallCluster(1);
       // A leader takes no write before these two entries.
-      const isFounding = (command: Command): boolean =>
+      const isBootstrap = (command: Command): boolean =>
         command.kind === "membership" && ["found", "raise-version"].includes(command.request.change.kind);
-      const planted = new InjectedApplyFailure((command) => command.kind === kind && !isFounding(command));
+      const planted = new InjectedApplyFailure((command) => command.kind === kind && !isBootstrap(command));
       planted.on(cluster.members);
       await cluster.pass(3000);
       cluster.send({ kind: "lease-grant", bytes: LeaseGrantRequest.encode({ ID: 7, TTL: 5 }).finish() });

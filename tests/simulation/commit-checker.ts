@@ -26,11 +26,11 @@ export class CommitChecker {
    * @param claimOf Returns the half of the voters that has ever claimed a witness key.
    */
   constructor(
-    founders: Configuration,
+    initialMembers: Configuration,
     private readonly memberOf: (id: MemberId) => CheckedMember | undefined,
     private readonly claimOf: (object: string) => readonly bigint[] | undefined = () => undefined,
   ) {
-    this.#configurations = [founders];
+    this.#configurations = [initialMembers];
   }
 
   /** Records that `member` has applied everything up to `index`. */

@@ -67,20 +67,20 @@ export class HealingCluster {
     this.prng = seededPrng(options.seed);
     this.network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: this.prng });
     this.witness = new SimulatedWitness(time, this.prng);
-    const founders = {
+    const initialMembers = {
       ...NO_MEMBERS,
       incoming: Array.from({ length: options.voters }, () => this.#nextId()),
     };
     this.#commits = new CommitChecker(
-      founders,
+      initialMembers,
       (id) => this.#members.find((member) => member.id === id),
       (witnessKey) => this.witness.claimOf(witnessKey),
     );
     this.#quorums = new QuorumChecker({ now, subjects, commits: this.#commits });
     this.#observer = new ClusterObserver(now, this.#commits, this.#quorums);
-    for (const [index, id] of founders.incoming.entries()) {
+    for (const [index, id] of initialMembers.incoming.entries()) {
       const name = `n${index + 1}`;
-      this.addHost(name, "return").volume = { id, member: this.#newMember(name, id, founders) };
+      this.addHost(name, "return").volume = { id, member: this.#newMember(name, id, initialMembers) };
     }
     const transport = this.network.connect("gateway");
     this.#gateway = new SimulatedGateway({ id: 1n, timeoutMs: 3000 }, { time, subjects, transport });

@@ -154,7 +154,7 @@ describe("a simulated cluster that heals", () => {
       answering: [],
       ...{ isStuck: false, leaderPriority: 1, hasRun: {} },
     } as const;
-    transport.subscribe(subjects.founding(dead.member!.id), ({ reply }) =>
+    transport.subscribe(subjects.bootstrap(dead.member!.id), ({ reply }) =>
       transport.publish(reply!, encodeHealMessage(report)),
     );
     // Only the witness hears the other cluster, and would keep the dead voter.

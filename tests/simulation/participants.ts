@@ -52,7 +52,7 @@ export class Participants {
   readonly keys: readonly string[] = KEYS;
   readonly members: readonly SimulatedMember[];
   /** The initial members. */
-  readonly founders: readonly SimulatedMember[];
+  readonly initialMembers: readonly SimulatedMember[];
   readonly gateways: readonly [SimulatedGateway, SimulatedGateway];
   readonly clients: readonly SimulatedClient[];
   /** Clients that append to lists, in some seeds. */
@@ -74,7 +74,7 @@ export class Participants {
     const { time, network } = dependencies;
     const subjects = this.#subjects;
     this.members = this.#makeMembers();
-    this.founders = this.members.slice(0, options.founders.incoming.length);
+    this.initialMembers = this.members.slice(0, options.initialMembers.incoming.length);
     this.gateways = [this.#gateway(1), this.#gateway(2)];
     this.clients = options.mixes.map(
       (mix, number) =>
@@ -160,10 +160,10 @@ export class Participants {
    * member of the same cluster would be clones, which no protocol can distinguish.
    */
   foreignCluster(pick: number): Crashable {
-    const { founders } = this.options;
+    const { initialMembers } = this.options;
     const clusterId = FOREIGN_CLUSTER_ID + BigInt(this.#foreignClusters);
     this.#foreignClusters += 1;
-    const ids = founders.incoming.slice(0, (founders.incoming.length >> 1) + 1);
+    const ids = initialMembers.incoming.slice(0, (initialMembers.incoming.length >> 1) + 1);
     const ignored = () => undefined;
     const noListeners = { applied: ignored, voted: () => false, committed: ignored, spaceAlarm: ignored };
     return foreignClusterOf(
@@ -173,7 +173,7 @@ export class Participants {
             name: `stranger${pick}-${index}`,
             memberId,
             clusterId,
-            configuration: founders,
+            configuration: initialMembers,
             raftOnly: true,
           },
           noListeners,
@@ -187,7 +187,7 @@ export class Participants {
   }
 
   #makeMembers(): SimulatedMember[] {
-    const { memberIds, founders, hasWitness } = this.options;
+    const { memberIds, initialMembers, hasWitness } = this.options;
     const nobody = { incoming: [], outgoing: [], learners: [] };
     return memberIds.map((memberId, index) =>
       this.#member(
@@ -195,7 +195,7 @@ export class Participants {
           name: `n${index + 1}`,
           memberId,
           clusterId: CLUSTER_ID,
-          configuration: founders.incoming.includes(memberId) ? founders : nobody,
+          configuration: initialMembers.incoming.includes(memberId) ? initialMembers : nobody,
           ...(hasWitness && {
             witness: { address: STORES[0], access: this.dependencies.stores.accessOf(`n${index + 1}`) },
           }),
@@ -263,7 +263,7 @@ export class Participants {
       const name = `f${index + 1}`;
       const prng = this.#stream(name);
       // Half of the seeds have only separate fan-outs.
-      const home = this.seed % 2 === 0 ? this.founders[index] : undefined;
+      const home = this.seed % 2 === 0 ? this.initialMembers[index] : undefined;
       return new SimulatedFanout(
         { name, ...options },
         { time, network, marks: rareStates, subjects: this.#subjects, prng, home },

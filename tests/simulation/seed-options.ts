@@ -18,7 +18,7 @@ export const LAST_SEED_WITHOUT_WITNESS = 1_000_000_000;
 export interface SeedOptions {
   /** All possible members, the initial ones first. */
   readonly memberIds: readonly MemberId[];
-  readonly founders: Configuration;
+  readonly initialMembers: Configuration;
   readonly hasWitness: boolean;
   /** True if an operator changes the membership. */
   readonly operated: boolean;
@@ -110,7 +110,7 @@ export function drawSeedOptions(seed: number): SeedOptions {
   const pregenerated = memberIds.map(memberOptions);
   return {
     memberIds,
-    founders: { incoming: ids, outgoing: [], learners: [] },
+    initialMembers: { incoming: ids, outgoing: [], learners: [] },
     hasWitness,
     operated: hasOperator,
     mixesBuilds,

@@ -12,7 +12,7 @@ import { CrashingAnchorDisk } from "./crashing-anchor-disk";
 /** The maximum number of synced log writes that a corrupt disk may lose. */
 const LOSSES_MAX = 20;
 /** The writes that create a log. They are never lost. */
-const FOUNDING_SYNCS = 4;
+const BOOTSTRAP_SYNCS = 4;
 
 /**
  * The disks of a member's host. They outlive its processes, and lose data in power failures, by corruption and when they
@@ -112,7 +112,7 @@ export class SimulatedDisks {
 
   /** Loses up to `syncs` of the newest synced log writes. */
   rotLog(syncs: number): void {
-    this.#log.rot(Math.max(0, Math.min(syncs, this.#log.syncedKept - FOUNDING_SYNCS)));
+    this.#log.rot(Math.max(0, Math.min(syncs, this.#log.syncedKept - BOOTSTRAP_SYNCS)));
   }
 
   /** Loses one copy of the anchor. @returns False if there is no other copy. */

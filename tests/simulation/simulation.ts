@@ -81,12 +81,12 @@ export class Simulation {
     const time = this.#time;
     this.#prng = streamOf(seed, "afterwards");
     this.#options = drawSeedOptions(seed);
-    const { founders, hasWitness, losesLogs } = this.#options;
+    const { initialMembers, hasWitness, losesLogs } = this.#options;
     this.#faultsMs = hasWitness ? FAULTS_MS.witness : FAULTS_MS.usual;
     const stores = new SimulatedWitness(time, streamOf(seed, "stores"));
-    this.#witness = new WitnessChecker(founders, stores, this.#rareStates);
+    this.#witness = new WitnessChecker(initialMembers, stores, this.#rareStates);
     const commits = new CommitChecker(
-      founders,
+      initialMembers,
       (id) => this.#participants.members.find((member) => member.id === id),
       (witnessKey) => stores.claimOf(witnessKey),
     );
@@ -124,7 +124,7 @@ export class Simulation {
       schedule ??
       drawSchedule(seed, {
         ...this.#options,
-        voters: participants.founders.length,
+        voters: participants.initialMembers.length,
         endMs: this.#faultsMs,
         callers: hasWitness ? pickFewCallers([...callers.keys()], streamOf(seed, "callers")) : [...callers.keys()],
       });
@@ -157,8 +157,8 @@ export class Simulation {
   }
 
   *#steps(): Steps {
-    const { founders, watching, watchClients, disarmer, quotaSetter } = this.#participants;
-    for (const member of founders) member.start();
+    const { initialMembers, watching, watchClients, disarmer, quotaSetter } = this.#participants;
+    for (const member of initialMembers) member.start();
     for (const process of watching) process.start();
     if (this.#options.quota?.alarmClearing === "manual") disarmer.start();
     if (this.#options.hasPrefixQuotas) quotaSetter.start();

@@ -19,11 +19,11 @@ export class WitnessChecker {
   readonly #usedWitnessKeys = new Set<string>();
 
   constructor(
-    founders: Configuration,
+    initialMembers: Configuration,
     private readonly stores: SimulatedWitness,
     private readonly marks: Marks,
   ) {
-    this.#configuration = founders;
+    this.#configuration = initialMembers;
   }
 
   get configuration(): Configuration {

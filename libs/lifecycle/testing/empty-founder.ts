@@ -1,7 +1,7 @@
 import type { Facts, Flags } from "../src/facts";
 import { advised, EMPTY, type Heard } from "./starting-member";
 
-export const FOUNDERS = [2n, 1n, 3n].map((id) => ({ id, name: `m${id}` }));
+export const INITIAL_MEMBERS = [2n, 1n, 3n].map((id) => ({ id, name: `m${id}` }));
 export const EMPTY_RESPONSE = { kind: "empty", directoryId: "e", without: [] };
 
 /** Returns the responses of m2 and m3. */
@@ -20,6 +20,6 @@ export function begunWith(directory?: string, copy?: object): object {
 }
 
 /** Returns the next step of m1, an empty initial member among three, with what the operator is told. */
-export function founderStep(responses: Heard, flags: Partial<Flags> = {}, overrides: Partial<Facts> = {}): object {
-  return advised({ founders: FOUNDERS, ...flags }, EMPTY, responses, overrides);
+export function initialMemberStep(responses: Heard, flags: Partial<Flags> = {}, overrides: Partial<Facts> = {}): object {
+  return advised({ initialMembers: INITIAL_MEMBERS, ...flags }, EMPTY, responses, overrides);
 }

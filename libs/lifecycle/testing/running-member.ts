@@ -11,7 +11,7 @@ const LONG_MS = 60_000;
 export function runningFactsOf(overrides: Partial<RunningFacts>, initialMemberCount = 3, hasLeader = true): RunningFacts {
   const flags: Flags = {
     ...FLAGS,
-    founders: Array.from({ length: initialMemberCount }, (_, index) => ({ id: BigInt(index + 1), name: `m${index + 1}` })),
+    initialMembers: Array.from({ length: initialMemberCount }, (_, index) => ({ id: BigInt(index + 1), name: `m${index + 1}` })),
     peerUrls: ["http://new1"],
     brokersOf: (cluster, id) => (id % 2n === 1n ? `${cluster}~${id}` : cluster),
   };

@@ -14,7 +14,7 @@ export const FLAGS: Flags = {
   givenCluster: undefined,
   givenIds: undefined,
   whenEmpty: "found",
-  founders: [{ id: 1n, name: "m1" }],
+  initialMembers: [{ id: 1n, name: "m1" }],
   without: [],
   givenPeers: [],
   mustJoin: false,
@@ -78,7 +78,7 @@ export const DRAWS_NEW_ID = { kind: "write", record: { membership: { state: "joi
 const NO_PEER_RESPONDS: Partial<QueryResponses> = {
   greetings: [],
   callers: [],
-  founders: [],
+  initialMembers: [],
   notices: [],
   members: "unconfirmed",
   reports: [],

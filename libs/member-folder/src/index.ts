@@ -3,10 +3,10 @@ export { StoredMemberError } from "./errors";
 export { drawClusterId, isSeparated } from "./ids/cluster-id";
 export {
   foundedClusterId,
-  type Founder,
-  founderId,
-  type FounderIdentity,
-  foundersOf,
+  type InitialMember,
+  initialMemberId,
+  type InitialMemberIdentity,
+  withInitialMemberIds,
   parseInitialCluster,
 } from "./ids/member-ids";
 export {
@@ -52,7 +52,7 @@ export {
   RestoreTargetError,
 } from "./node/target-directory";
 export { FLAT_RETIREMENT, retirementOf } from "./migrations/flat-record";
-export { FOUNDING_FILE } from "./migrations/old-record-files";
+export { BOOTSTRAP_FILE } from "./migrations/old-record-files";
 export { MEMBER_FILE, readMember, writeMember } from "./record/member-file";
 export {
   changeRecord,

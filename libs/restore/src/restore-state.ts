@@ -4,7 +4,7 @@ import {
   StateRestorer,
   type Access,
   type AppliedPosition,
-  type Founding,
+  type RestoreBootstrap,
 } from "@quorate/state-machine";
 import { decodeSnapshotRows } from "@quorate/wire";
 import { openState } from "./open-state";
@@ -37,7 +37,7 @@ export interface RestoreRequest {
   /** Default: the users, roles and quotas of the last backup. */
   readonly access?: Access | undefined;
   /** The new cluster that the state bootstraps. If it is missing, the state stays in its cluster. */
-  readonly founding?: Founding | undefined;
+  readonly bootstrap?: RestoreBootstrap | undefined;
   /** Set if the thread has other work, which must not wait for more than a few milliseconds. */
   readonly sharesThread?: boolean;
   readonly progress?: (rows: number) => void;
@@ -88,8 +88,8 @@ const COMPACTION_WORK_PER_STEP = 4000;
 export async function restoreState(
   request: RestoreRequest,
 ): Promise<{ readonly position: AppliedPosition; readonly hash: number }> {
-  const { directory, revision, expected, founding } = request;
-  const bumpRevision = founding?.bumpRevision ?? 0;
+  const { directory, revision, expected, bootstrap } = request;
+  const bumpRevision = bootstrap?.bumpRevision ?? 0;
   if (bumpRevision > 0 && revision + bumpRevision > RESTORED_REVISION_MAX)
     throw new RevisionLimitError(revision, bumpRevision);
   await using storage = await openState(directory);
@@ -98,7 +98,7 @@ export async function restoreState(
   const isComparable = expected?.revision === revision;
   const hash = await computeHashKv(restorer, isComparable ? expected.compactRevision : undefined);
   if (isComparable && hash !== expected.hash) throw new HashMismatchError(hash, expected);
-  const finishing = restorer.finish(founding, request.sharesThread === true ? undefined : COMPACTION_WORK_PER_STEP);
+  const finishing = restorer.finish(bootstrap, request.sharesThread === true ? undefined : COMPACTION_WORK_PER_STEP);
   return { position: await runYielding(finishing), hash };
 }
 

@@ -36,7 +36,7 @@ export { PrefixTable, type PrefixEntry } from "./quotas/prefix-table";
 export * from "./quotas/quota";
 export { storedQuotas } from "./quotas/quota-rows";
 export { PAGE_QUOTAS_MAX } from "./quotas/quota-page";
-export type { Founding } from "./restoring/founding";
+export type { RestoreBootstrap } from "./restoring/founding";
 export { NO_ACCESS, withAccessRows, type Access } from "./restoring/restored-access";
 export { RESTORED_LEASE_TTL_SECONDS } from "./restoring/restored-leases";
 export type { RestoredRows, RestoringStore } from "./restoring/restoring-store";

@@ -101,9 +101,9 @@ export const SUBJECT_SAMPLES: { readonly [Method in keyof Subjects]: readonly Su
     [subjects.claim(OWN), { publish: ["node"], subscribe: { node: "none" } }],
     [subjects.claim(OTHER), {}],
   ],
-  founding: [
-    [subjects.founding(OWN), { publish: ["node"], subscribe: { node: "none" } }],
-    [subjects.founding(OTHER), { publish: ["node"] }],
+  bootstrap: [
+    [subjects.bootstrap(OWN), { publish: ["node"], subscribe: { node: "none" } }],
+    [subjects.bootstrap(OTHER), { publish: ["node"] }],
   ],
   leader: [
     [

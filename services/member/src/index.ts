@@ -8,7 +8,7 @@ export { SHIPPED_VERSIONS, oldProgramAdvice } from "./check/versions";
 export { fenceOffEtcd } from "./folder/etcd-fence";
 export { defaultDirectories, localCredentials, memberLogin, type MemberUser } from "./folder/member-login";
 export { brokerNameOf } from "./joining/broker-names";
-export { checkFounders } from "./options/founder-check";
+export { checkInitialMembers } from "./options/founder-check";
 export { goBoolean, goDurationMs } from "./options/go-values";
 export { parseMemberOptions } from "./options/member-options";
 export { natsWeaknesses } from "./options/nats-access";

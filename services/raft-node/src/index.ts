@@ -21,7 +21,7 @@ export { startExitCode } from "./startup/exit-reasons";
 export type { RunningNode } from "./wiring";
 export { loadEngine, processorLevel } from "@quorate/storage-rocksdb";
 export type { PeerAccess } from "./healing/ask-leader";
-export { askFounding, serveFounding } from "./messages/founding-subject";
+export { requestOnBootstrapSubject, serveBootstrapSubject } from "./messages/founding-subject";
 export { NodeHost } from "./lifecycle/node-host";
 export type { WatchedHost } from "./lifecycle/rival-cluster-monitor";
 export { recoverInPlace } from "./lifecycle/recover-in-place";

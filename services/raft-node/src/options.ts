@@ -361,16 +361,16 @@ function checkNames(options: OptionsOf<typeof NODE_OPTIONS>): string[] {
     return [
       "--member-id is required with --cluster-id, and with NAME=ID in --initial-cluster. A raft-node needs none of these ids",
     ];
-  const founders = initialMembersOf(initialCluster, cluster);
+  const initialMembers = initialMembersOf(initialCluster, cluster);
   if (
-    (["name", "id"] as const).some((key) => new Set(founders.map((member) => member[key])).size < founders.length)
+    (["name", "id"] as const).some((key) => new Set(initialMembers.map((member) => member[key])).size < initialMembers.length)
   )
     return ["--initial-cluster names a member or a peer URL twice"];
-  if (state === "new" && options.join !== true && !founders.some((founder) => founder.name === name))
+  if (state === "new" && options.join !== true && !initialMembers.some((initialMember) => initialMember.name === name))
     return [
       `--initial-cluster does not name ${name}, which is --name. To add it to a running cluster, use --join`,
     ];
-  return checkLeftOut(options.initialClusterWithout, founders);
+  return checkLeftOut(options.initialClusterWithout, initialMembers);
 }
 
 function checkIds(memberId: string, options: OptionsOf<typeof NODE_OPTIONS>): string[] {
@@ -381,11 +381,11 @@ function checkIds(memberId: string, options: OptionsOf<typeof NODE_OPTIONS>): st
   if (options.initialClusterWithout !== undefined)
     problems.push("--initial-cluster-without needs initial members without --member-id");
   if (new Set(ids).size < ids.length) problems.push("--initial-cluster names one id twice");
-  const isFounder = ids.includes(parseHexId(memberId) as MemberId);
+  const isInitialMember = ids.includes(parseHexId(memberId) as MemberId);
   if (options.initialClusterState === "join") {
-    if (isFounder)
+    if (isInitialMember)
       problems.push("--initial-cluster names this member, which joins: it cannot be among the first");
-  } else if (!isFounder && options.join !== true) {
+  } else if (!isInitialMember && options.join !== true) {
     problems.push("--initial-cluster does not name this member's --member-id");
   }
   return problems;
@@ -417,7 +417,7 @@ export function parseNodeOptions(argv: readonly string[], env: Environment): Giv
     cluster: parseClusterName(cluster),
     listenMetricsUrls: parsed.listenMetricsUrls ?? [],
     clientUrls: parsed.clientUrls ?? [],
-    peerUrls: peerUrls ?? initialCluster.find((founder) => founder.name === name)?.peerUrls ?? [],
+    peerUrls: peerUrls ?? initialCluster.find((initialMember) => initialMember.name === name)?.peerUrls ?? [],
   };
 }
 parseNodeOptions.variables = parse.variables;

@@ -62,7 +62,7 @@ export interface RaftNodeOptions extends ConsensusOptions {
     /** Whether a member compares its state with the others before it serves. */
     readonly initialCorruptCheck: boolean;
   };
-  readonly healing: Pick<HealerOptions, "spareAfterMs" | "perHourMax" | "founders">;
+  readonly healing: Pick<HealerOptions, "spareAfterMs" | "perHourMax" | "initialMembers">;
   /** Whether this member comes back by itself after it was replaced. */
   readonly autoHeal: boolean;
   /** This member's site and leader priority. Default: no site, and the usual priority. */

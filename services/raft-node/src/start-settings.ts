@@ -1,6 +1,6 @@
 import { parseHexId } from "@quorate/base";
 import type { RequestedRole } from "@quorate/lifecycle";
-import { founderId, foundersOf, parseInitialCluster } from "@quorate/member-folder";
+import { initialMemberId, withInitialMemberIds, parseInitialCluster } from "@quorate/member-folder";
 import { listOf, matching, onOrOff, text, type OptionsOf } from "@quorate/options";
 import { isMajority } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
@@ -90,13 +90,13 @@ export function checkStartSettings(settings: JoinSettings): string[] {
 /** Checks `--initial-cluster-without`. */
 export function checkLeftOut(
   without: readonly string[] | undefined,
-  founders: readonly Pick<InitialMember, "name">[],
+  initialMembers: readonly Pick<InitialMember, "name">[],
 ): string[] {
   if (without === undefined) return [];
-  const unknown = without.filter((name) => !founders.some((founder) => founder.name === name));
+  const unknown = without.filter((name) => !initialMembers.some((initialMember) => initialMember.name === name));
   if (unknown.length > 0)
     return [`--initial-cluster-without: --initial-cluster does not name ${unknown.join(", ")}`];
-  if (isMajority(founders.length - new Set(without).size, founders.length)) return [];
+  if (isMajority(initialMembers.length - new Set(without).size, initialMembers.length)) return [];
   return ["--initial-cluster-without leaves no majority of the initial members"];
 }
 
@@ -127,8 +127,8 @@ export function initialMembersOf(parts: readonly string[], cluster: string): Ini
     .filter((part) => !withUrls.includes(part))
     .map((part) => {
       const [name = "", id] = part.split("=");
-      return { name, id: id === undefined ? founderId([`${name}=${list}=`], cluster) : parseHexId(id) };
+      return { name, id: id === undefined ? initialMemberId([`${name}=${list}=`], cluster) : parseHexId(id) };
     });
-  const founders = withUrls.length === 0 ? [] : foundersOf(parseInitialCluster(withUrls.join()), cluster);
-  return [...others, ...founders].map((founder) => ({ ...founder, id: founder.id as MemberId }));
+  const initialMembers = withUrls.length === 0 ? [] : withInitialMemberIds(parseInitialCluster(withUrls.join()), cluster);
+  return [...others, ...initialMembers].map((initialMember) => ({ ...initialMember, id: initialMember.id as MemberId }));
 }

@@ -364,9 +364,9 @@ function statusFromDisk(
   options: NodeOptions,
   { start, position, membership }: OpenData,
 ): ReturnType<RivalClusterMonitorDependencies["status"]> {
-  const founders = options.initialCluster.map((founder) => ({
+  const initialMembers = options.initialCluster.map((initialMember) => ({
     peerUrls: [],
-    ...founder,
+    ...initialMember,
     clientUrls: [],
     role: "voter" as const,
   }));
@@ -375,7 +375,7 @@ function statusFromDisk(
     lastIndex: endOf(start).at.index,
     appliedIndex: position.index as LogIndex,
     leader: undefined,
-    members: membership.founded ? listMembers(membership) : founders,
+    members: membership.founded ? listMembers(membership) : initialMembers,
   };
 }
 
@@ -552,7 +552,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
     healing: {
       spareAfterMs: parseDurationMs(options.autoHealAfter)!,
       perHourMax: options.autoHealLimit,
-      founders: [...(readRecord(options.dataDir).agreement?.directories.keys() ?? [])],
+      initialMembers: [...(readRecord(options.dataDir).agreement?.directories.keys() ?? [])],
     },
     publishBytesMax: RAFT_DEFAULTS.appendBytesMax,
     autoCompaction: options.autoCompaction,

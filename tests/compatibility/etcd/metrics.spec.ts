@@ -113,10 +113,10 @@ whereEtcdIsInstalled("Metrics compared with etcd", () => {
   it("are there on members and in a development cluster, with etcd's types and labels", async () => {
     await using etcd = await EtcdServer.start(3, ["--metrics", "extensive"]);
     await using members = await MemberCluster.plan({ members: 2 });
-    members.startFounders();
+    members.startInitialMembers();
     await using development = await QuorateCluster.start({ members: 1 });
     await members.leader();
-    const addresses = members.founders.map((name) => members.planOf(name).address);
+    const addresses = members.initialMembers.map((name) => members.planOf(name).address);
     const all = [...addresses, development.address()];
     const watches = await Promise.all([etcd.address, ...all].map(use));
     // etcd shows the round trips to its other members only once it has probed them.

@@ -242,7 +242,7 @@ whereEtcdIsInstalled("Watch compared with etcd", () => {
 
   beforeAll(async () => {
     [etcd, members] = await Promise.all([EtcdServer.start(1), MemberCluster.plan({ members: 1 })]);
-    members.startFounders();
+    members.startInitialMembers();
     quorate = members.planOf(await members.leader()).address;
   }, 60_000);
 

@@ -70,10 +70,10 @@ export class LimitsRun implements AsyncDisposable {
   static async start(): Promise<LimitsRun> {
     const [cluster, etcd] = await Promise.all([MemberCluster.plan({ members: 3 }), EtcdServer.start(1)]);
     try {
-      cluster.startFounders();
+      cluster.startInitialMembers();
       // The leader gets the requests, the followers serve the load and the watches.
       const leader = await cluster.leader();
-      const names = [leader, ...cluster.founders.filter((name) => name !== leader)];
+      const names = [leader, ...cluster.initialMembers.filter((name) => name !== leader)];
       const addresses = names.map((name) => cluster.planOf(name).address);
       return new LimitsRun(cluster, etcd, addresses as [string, string, string]);
     } catch (error) {
@@ -168,7 +168,7 @@ export class LimitsRun implements AsyncDisposable {
   }
 
   #threads(): ReadonlyMap<string, ThreadUsage> {
-    return threadUsage(this.cluster.founders.flatMap((name) => this.cluster.pidOf(name) ?? []));
+    return threadUsage(this.cluster.initialMembers.flatMap((name) => this.cluster.pidOf(name) ?? []));
   }
 
   async #checkLoad(step: Step, before: ReadonlyMap<string, ThreadUsage>): Promise<void> {
@@ -193,7 +193,7 @@ export class LimitsRun implements AsyncDisposable {
   }
 
   #checkMembers(step: Step): void {
-    const ended = this.cluster.founders.filter((name) => this.cluster.hasEnded(name));
+    const ended = this.cluster.initialMembers.filter((name) => this.cluster.hasEnded(name));
     if (ended.length === 0) return;
     const lines = this.cluster.logOf(ended[0]!).trimEnd().split("\n").slice(-3);
     throw new LimitsFault(
@@ -203,7 +203,7 @@ export class LimitsRun implements AsyncDisposable {
 
   /** Ends the processes if the test ends without disposing of this run. */
   readonly #killAll = (): void => {
-    for (const name of this.cluster.founders) this.cluster.signal(name, "SIGKILL");
+    for (const name of this.cluster.initialMembers) this.cluster.signal(name, "SIGKILL");
     for (const pid of this.etcd.pids) process.kill(pid, "SIGKILL");
   };
 

@@ -54,8 +54,8 @@ export class MemberState {
     this.hasChangeToApply = member.applies.size > 0;
   }
 
-  static first(id: MemberId, founding: Configuration): MemberState {
-    const create = (): SearchedMember => new SearchedMember(id, founding);
+  static first(id: MemberId, bootstrap: Configuration): MemberState {
+    const create = (): SearchedMember => new SearchedMember(id, bootstrap);
     invariant(Object.keys(create().member.raft).length > 0, "the search runs with open-fields.ts");
     return MemberState.#of(create(), [], { create, states: new Map() });
   }

@@ -10,13 +10,13 @@ import { deliveries, movesFrom, named, type Move } from "./moves";
 /** Member 1 leads, and nothing is under way. */
 function firstState({ voters, others, hasObject, budget }: SearchCase): ClusterState {
   const ids = Array.from({ length: voters + others }, (_, at) => BigInt(at + 1) as MemberId);
-  const founding = {
+  const bootstrap = {
     incoming: ids.slice(0, voters),
     outgoing: [],
     learners: [],
     ...(hasObject && { incomingObject: "0" }),
   };
-  const members = ids.map((id) => MemberState.first(id, founding));
+  const members = ids.map((id) => MemberState.first(id, bootstrap));
   const links = ids.flatMap(() => ids.map(() => []));
   const past = { leaders: [], committed: [], readFloor: 0 };
   let state = afterEvent(

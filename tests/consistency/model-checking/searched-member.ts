@@ -25,7 +25,7 @@ export class SearchedMember {
 
   constructor(
     private readonly memberId: MemberId,
-    private readonly founding: Configuration,
+    private readonly bootstrap: Configuration,
   ) {
     this.member = this.#emptyMember();
     this.member.start();
@@ -93,7 +93,7 @@ export class SearchedMember {
         ...RAFT_DEFAULTS,
         ...times,
         memberId: this.memberId,
-        configuration: this.founding,
+        configuration: this.bootstrap,
         tailMax: Infinity,
       },
       { prng: { next: () => 0 }, observe: (effect) => void this.#effects.push(effect) },

@@ -51,10 +51,10 @@ export class Members extends Installation {
   }
 
   #topologyFlags({ site }: Machine): string[] {
-    const founders = this.machines.filter((machine) => machine.site === "west");
-    if (site === "east") return ["--site=east", "--standby", `--join=${founders.map(peerUrlOf).join()}`];
+    const initialMembers = this.machines.filter((machine) => machine.site === "west");
+    if (site === "east") return ["--site=east", "--standby", `--join=${initialMembers.map(peerUrlOf).join()}`];
     return [
-      `--initial-cluster=${founders.map((founder) => `${founder.name}=${peerUrlOf(founder)}`).join()}`,
+      `--initial-cluster=${initialMembers.map((initialMember) => `${initialMember.name}=${peerUrlOf(initialMember)}`).join()}`,
       ...(this.topology === "standby" ? ["--site=west"] : []),
       ...(this.topology === "witness" ? [`--witness=file://${this.profile.path("witness")}`] : []),
     ];

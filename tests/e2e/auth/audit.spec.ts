@@ -37,8 +37,8 @@ describe("the audit logs of three members", () => {
 
   beforeAll(async () => {
     members = await MemberCluster.plan({ members: 3, flags: ["--bcrypt-cost", "4"] });
-    for (const name of members.founders) start(name);
-    await Promise.all(members.founders.map((name) => untilServing(members, name)));
+    for (const name of members.initialMembers) start(name);
+    await Promise.all(members.initialMembers.map((name) => untilServing(members, name)));
     http = new HttpCaller(members.planOf("m2").address);
   }, 60_000);
 
@@ -137,7 +137,7 @@ describe("the audit logs of three members", () => {
       [undefined, "Put", "user-name-empty"],
     ]);
     expect((await audit("--user", "ann", "--operation", "delete", "--key", "job")).entries).toHaveLength(1);
-    const everything = members.founders.map((name) => readFileSync(logOf(name), "utf8")).join("");
+    const everything = members.initialMembers.map((name) => readFileSync(logOf(name), "utf8")).join("");
     for (const secret of [SECRET, base64(SECRET).slice(0, 16), token])
       expect(everything).not.toContain(secret);
   }, 60_000);

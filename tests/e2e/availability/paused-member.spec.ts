@@ -18,9 +18,9 @@ describe("a follower that is paused while the others compact", () => {
 
   it("gives a connected watch all events, and refuses a new watch of them", async () => {
     const cluster = cleanUp.use(await MemberCluster.plan({ members: 3 }));
-    cluster.startFounders();
+    cluster.startInitialMembers();
     const leader = await cluster.leader();
-    const follower = cluster.founders.find((name) => name !== leader)!;
+    const follower = cluster.initialMembers.find((name) => name !== leader)!;
     const client = new EtcdClient({ address: cluster.planOf(leader).address });
     cleanUp.defer(() => client.close());
     const put = async (value: string): Promise<number> =>

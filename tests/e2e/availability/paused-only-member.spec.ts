@@ -10,7 +10,7 @@ const PAUSE_MS = 2500;
 
 it("writes keep their connection while the only member pauses", async () => {
   await using cluster = await MemberCluster.plan({ members: 1 });
-  cluster.startFounders();
+  cluster.startInitialMembers();
   const member = await cluster.leader();
   const servers = cluster.planOf(member).natsUrl;
   await using client = await QuorateClient.connect({ servers, cluster: cluster.name, timeoutMs: 60_000 });

@@ -22,9 +22,9 @@ describe("members that are restarted one after the other", () => {
 
   beforeAll(async () => {
     members = await MemberCluster.plan({ members: 3 });
-    members.startFounders();
+    members.startInitialMembers();
     addresses = members.plans.map(({ address }) => address);
-    for (const name of members.founders) await ready(name);
+    for (const name of members.initialMembers) await ready(name);
   }, WITHIN_MS);
 
   afterAll(async () => {
@@ -51,7 +51,7 @@ describe("members that are restarted one after the other", () => {
     const before = Number((await client!.status()).raftTerm);
     loads.push(...clients.map((each, at) => new WriteLoad({ prefix: `${PREFIX}${at}/`, writers: 2 }, each)));
     const watcher = running.adopt(new ResumingWatcher(addresses, PREFIX), (each) => each.close());
-    for (const name of members.founders) {
+    for (const name of members.initialMembers) {
       for (const load of loads) await load.untilAcknowledged(20, WITHIN_MS);
       expect(await members.stop(name)).toBe("SIGTERM");
       for (const load of loads) await load.untilAcknowledged(20, WITHIN_MS);
@@ -66,7 +66,7 @@ describe("members that are restarted one after the other", () => {
     await watcher.until(written.length);
     expect(watcher.keys.toSorted()).toEqual(written.toSorted());
 
-    const logs = members.founders.map((name) => `${members.earlierLogOf(name)}${members.logOf(name)}`);
+    const logs = members.initialMembers.map((name) => `${members.earlierLogOf(name)}${members.logOf(name)}`);
     const handedOver = logs.join("").split("handed the leadership over").length - 1;
     expect(handedOver).toBeGreaterThanOrEqual(1);
     expect(logs.join("")).not.toContain("nobody has taken the leadership over");
@@ -78,7 +78,7 @@ describe("members that are restarted one after the other", () => {
   }, 180_000);
 
   it("serve on with a shutdown delay, end at once after a second signal, and keep all acknowledged writes", async () => {
-    const [last] = members.founders.slice(-1);
+    const [last] = members.initialMembers.slice(-1);
     members.signal(last!, "SIGTERM");
     await eventually(`${last} to say that it ends`, { withinMs: WITHIN_MS }, async () => {
       const { status, text } = await page(last!, "/readyz");

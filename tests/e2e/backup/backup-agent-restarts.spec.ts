@@ -77,12 +77,12 @@ describe("a backup agent beside a member", () => {
     writeFileSync(target(), "no directory");
     agent.start();
     await reported("backup.nkey");
-    members.startFounders();
+    members.startInitialMembers();
     await members.leader();
     await reported("target failed: Cannot use");
     rmSync(target());
     await backedUp("before");
-    for (const name of members.founders) {
+    for (const name of members.initialMembers) {
       await members.stop(name);
       if (name === "m1")
         await eventually("the agent to say that it makes no backups", { withinMs: WITHIN_MS }, async () => {

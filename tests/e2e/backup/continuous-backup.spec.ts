@@ -84,7 +84,7 @@ describe("a continuous backup", () => {
   beforeAll(async () => {
     directory = await temporaryDirectory("continuous");
     members = await MemberCluster.plan({ members: 1, flags: SMALL_BALLAST });
-    members.startFounders();
+    members.startInitialMembers();
     await members.leader();
     client = await QuorateClient.connect({ servers: members.planOf("m1").natsUrl, cluster: members.name });
     for (let at = 0; at < 6; at += 1) await client.put(`large/${at}`, randomBytes(1 << 20));

@@ -39,7 +39,7 @@ describe("a backup agent whose object storage is in trouble", () => {
       await using storage = await startObjectStorage(MINIO);
       await using proxy = await startTroubledProxy(storage.endpoint, TROUBLES);
       await using members = await MemberCluster.plan({ members: 1 });
-      members.startFounders();
+      members.startInitialMembers();
       await members.leader();
       const { address, dataDir, natsUrl } = members.planOf("m1");
       const client = new EtcdClient({ address });

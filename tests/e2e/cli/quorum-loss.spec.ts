@@ -31,7 +31,7 @@ describe("the command line without a majority", () => {
 
   beforeAll(async () => {
     cluster = await MemberCluster.plan({ members: 2 });
-    cluster.startFounders();
+    cluster.startInitialMembers();
     // The leader is lost, which a gateway takes longest to notice.
     const leader = await cluster.leader();
     left = leader === "m1" ? "m2" : "m1";

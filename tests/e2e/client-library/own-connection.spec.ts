@@ -20,7 +20,7 @@ describe("a member with users", () => {
 
   beforeAll(async () => {
     members = await MemberCluster.plan({ members: 1, flags: SMALL_BALLAST });
-    members.startFounders();
+    members.startInitialMembers();
     await members.leader();
     servers = members.planOf("m1").natsUrl;
     await using client = await eventually("a gateway", { withinMs: timeoutMs }, () =>

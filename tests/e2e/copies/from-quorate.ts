@@ -46,7 +46,7 @@ export class QuorateSource implements AsyncDisposable {
 
   async copyEverything(): Promise<void> {
     const { stage, members } = this;
-    members.startFounders();
+    members.startInitialMembers();
     const server = await serverOf(members, "m1");
     await server.call("cluster/member/add", { peerURLs: [members.planOf("m2").peerUrl], isLearner: true });
     members.start("m2");

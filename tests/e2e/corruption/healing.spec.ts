@@ -16,7 +16,7 @@ describe("three members with --auto-heal", () => {
 
   beforeAll(async () => {
     cluster = await MemberCluster.plan({ members: 3, flags: ["--auto-heal", "--election-timeout", "500"] });
-    cluster.startFounders();
+    cluster.startInitialMembers();
     await cluster.leader();
     await through("m1", (client) => client.put({ key, value: Buffer.from("acknowledged") }));
   }, WITHIN_MS);
@@ -82,7 +82,7 @@ describe("three members with --auto-heal", () => {
         return `${header?.memberId}`;
       }),
     ).catch((error: unknown) => {
-      throw new Error(cluster.founders.map((each) => cluster.logOf(each)).join("\n"), { cause: error });
+      throw new Error(cluster.initialMembers.map((each) => cluster.logOf(each)).join("\n"), { cause: error });
     });
   }
 

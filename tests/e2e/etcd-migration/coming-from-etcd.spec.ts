@@ -126,7 +126,7 @@ whereEtcdIsInstalled("a cluster that etcd has left", () => {
   beforeAll(async () => {
     members = await MemberCluster.plan({ members: 3, flags: ["--snapshot-count", "400"] });
     etcd = new EtcdMembers(members);
-    for (const name of members.founders) clients.set(name, new EtcdClient({ address: addressOf(name) }));
+    for (const name of members.initialMembers) clients.set(name, new EtcdClient({ address: addressOf(name) }));
   });
 
   afterAll(async () => {
@@ -137,8 +137,8 @@ whereEtcdIsInstalled("a cluster that etcd has left", () => {
   }, 30_000);
 
   it("goes on with every key, revision, lease and member", async () => {
-    for (const name of members.founders) etcd.start(name);
-    for (const name of members.founders) await serving(name);
+    for (const name of members.initialMembers) etcd.start(name);
+    for (const name of members.initialMembers) await serving(name);
     load = new MixedLoad([...clients.values()], 4);
     await load.untilAcknowledged(250, WITHIN_MS);
     await etcd.end("m1", "SIGKILL");
@@ -165,15 +165,15 @@ whereEtcdIsInstalled("a cluster that etcd has left", () => {
     members.start("m2");
     members.start("m3");
     // m1 lacks the end of the log, and must not answer without it.
-    const first = members.founders.map((name) =>
+    const first = members.initialMembers.map((name) =>
       eventually(`${name} to answer`, { withinMs: WITHIN_MS }, () =>
         clients.get(name)!.range({ key: Buffer.from("load/1"), serializable: true }, 1000),
       ),
     );
     for (const { header } of await Promise.all(first))
       expect(Number(header?.revision)).toBeGreaterThanOrEqual(load.revision);
-    for (const name of members.founders) await serving(name);
-    for (const name of members.founders) {
+    for (const name of members.initialMembers) await serving(name);
+    for (const name of members.initialMembers) {
       const found = await eventually(`${name} to list all members`, { withinMs: WITHIN_MS }, async () => {
         const contents = await contentsOf(clients.get(name)!, addressOf(name), load.revision);
         return JSON.stringify(contents.members) === JSON.stringify(expected.members) && contents;
@@ -193,7 +193,7 @@ whereEtcdIsInstalled("a cluster that etcd has left", () => {
         ![...events].some((event) => event.startsWith(`${key} `) && event.endsWith(` ${revision}`)),
     );
     expect(lost).toEqual([]);
-    for (const name of members.founders) {
+    for (const name of members.initialMembers) {
       expect(await digestOf(members.planOf(name).dataDir)).toBe(digests.get(name));
       expect(members.logOf(name)).toContain("took over the data of etcd");
     }
@@ -221,25 +221,25 @@ whereEtcdIsInstalled("a cluster that etcd has left", () => {
   }, 120_000);
 
   it("can go back to etcd, and is then not mixed up with it", async () => {
-    for (const name of members.founders) await members.stop(name);
-    for (const name of members.founders) await rm(join(members.planOf(name).dataDir, "proxy"));
-    for (const name of members.founders) etcd.start(name);
-    for (const name of members.founders) await serving(name);
+    for (const name of members.initialMembers) await members.stop(name);
+    for (const name of members.initialMembers) await rm(join(members.planOf(name).dataDir, "proxy"));
+    for (const name of members.initialMembers) etcd.start(name);
+    for (const name of members.initialMembers) await serving(name);
     const { kvs } = await clients.get("m1")!.range({ key: Buffer.from("after") });
     expect(kvs).toEqual([]);
-    for (const name of members.founders) await etcd.end(name, "SIGTERM");
+    for (const name of members.initialMembers) await etcd.end(name, "SIGTERM");
 
     members.start("m1");
     expect(await members.ended("m1")).toBe(DATA_DIRECTORY);
     expect(members.logOf("m1")).toMatch(
       /etcd has run again .* The data of etcd are newer .* move .*m1\/quorate away/,
     );
-    for (const name of members.founders) {
+    for (const name of members.initialMembers) {
       const { dataDir } = members.planOf(name);
       await rename(join(dataDir, "member"), join(dataDir, "member.etcd"));
       members.start(name);
     }
-    for (const name of members.founders) await serving(name);
+    for (const name of members.initialMembers) await serving(name);
     expect((await clients.get("m2")!.range({ key: Buffer.from("after") })).kvs).toHaveLength(1);
   }, 120_000);
 });
@@ -598,7 +598,7 @@ whereEtcdIsInstalled("three prepared etcds with TLS and users, under Kubernetes"
       const flags = [...flagsOf("", "server"), ...flagsOf("peer-", "peer"), "--bcrypt-cost=4"];
       const members = stack.use(await MemberCluster.plan({ members: 3, isEncrypted: true, flags }));
       const etcd = stack.use(new EtcdMembers(members));
-      const names = members.founders;
+      const names = members.initialMembers;
       const files = { ca: readFileSync(ca), key: readFileSync(key), cert: readFileSync(cert) };
       const tls = grpcTls({ ...files, allowPartialTrustChain: true });
       const urls = members.plans.map(({ address }) => `https://${address}`);
@@ -702,7 +702,7 @@ whereEtcdIsInstalled("three prepared etcds with TLS and users, under Kubernetes"
       for (const load of loads) await load.untilAcknowledged(20, WITHIN_MS);
 
       await Promise.all(names.map((name) => etcd.end(name, "SIGKILL")));
-      members.startFounders();
+      members.startInitialMembers();
       for (const load of loads) await load.untilAcknowledged(20, WITHIN_MS);
       const [switchedAt, renewals] = [Date.now(), renewed.length];
       for (const { ended } of following) expect((await ended).exitCode).toBe(0);

@@ -31,7 +31,7 @@ function etcdctl(members: MemberCluster, name: string, ...args: string[]): Promi
 async function namesAt(members: MemberCluster, name: string): Promise<string[]> {
   const rows = (await etcdctl(members, name, "member", "list")).trim().split("\n");
   return rows
-    .map((row) => members.founders.find((one) => row.includes(`${members.planOf(one).peerUrl},`)) ?? row)
+    .map((row) => members.initialMembers.find((one) => row.includes(`${members.planOf(one).peerUrl},`)) ?? row)
     .sort();
 }
 
@@ -59,9 +59,9 @@ async function add(members: MemberCluster, name: string, ...more: string[]): Pro
 whereEtcdIsInstalled("etcd's runbooks", () => {
   it("recover from a lost majority with the same token, and add members without one", async () => {
     await using members = await MemberCluster.plan({ members: 3, flags: FAST });
-    members.startFounders();
+    members.startInitialMembers();
     await etcdctl(members, "m1", "put", "before", "1");
-    await Promise.all(members.founders.map((name) => members.kill(name)));
+    await Promise.all(members.initialMembers.map((name) => members.kill(name)));
 
     // The former members come back, and even have a majority.
     members.start("m1", FORCE);
@@ -119,9 +119,9 @@ whereEtcdIsInstalled("etcd's runbooks", () => {
   it("take over with unequal tokens, and force a new cluster of a directory of etcd", async () => {
     await using members = await MemberCluster.plan({ members: 3, flags: FAST });
     await using etcd = new EtcdMembers(members);
-    for (const name of members.founders) etcd.start(name);
-    for (const name of members.founders) await etcdctl(members, name, "put", "before", "1");
-    await Promise.all(members.founders.map((name) => etcd.end(name, "SIGKILL")));
+    for (const name of members.initialMembers) etcd.start(name);
+    for (const name of members.initialMembers) await etcdctl(members, name, "put", "before", "1");
+    await Promise.all(members.initialMembers.map((name) => etcd.end(name, "SIGKILL")));
 
     const start = (name: string): void => members.start(name, "--initial-cluster-token", `of-${name}`);
     start("m1");

@@ -167,7 +167,7 @@ describe("the program under the names of etcd's tools", () => {
           ),
         );
       }
-      members.startFounders();
+      members.startInitialMembers();
       await members.leader();
       const at = (name: string, ...words: readonly string[]): Promise<Finished> =>
         tool("etcdctl", [...words, "--endpoints", members.planOf(name).address]);

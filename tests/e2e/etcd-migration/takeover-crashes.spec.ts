@@ -19,7 +19,7 @@ whereEtcdIsInstalled("members that end during a takeover", () => {
   it("go on with the same source, and never come back without their data", async () => {
     await using members = await MemberCluster.plan({ members: 3 });
     await using etcd = new EtcdMembers(members);
-    const names = members.founders;
+    const names = members.initialMembers;
     const put = (name: string, key: string): Promise<unknown> =>
       eventually(`${name} to take ${key}`, { withinMs: WITHIN_MS }, async () => {
         const client = new EtcdClient({ address: members.planOf(name).address });
@@ -91,7 +91,7 @@ whereEtcdIsInstalled("a member whose etcd has another value than the others", ()
         const client = new EtcdClient({ address: members.planOf(name).address });
         return call(client).finally(() => client.close());
       });
-    for (const name of members.founders) etcd.start(name);
+    for (const name of members.initialMembers) etcd.start(name);
     await ask("m3", (client) => client.put({ key, value }, 2000));
     await etcd.end("m3", "SIGTERM");
     // The source must read further back in its log than it does for itself.
@@ -107,12 +107,12 @@ whereEtcdIsInstalled("a member whose etcd has another value than the others", ()
     const damaged = (await readFile(path, "latin1")).replaceAll("the right value", "the wrong value");
     await writeFile(path, damaged, "latin1");
 
-    members.startFounders();
-    for (const name of members.founders) {
+    members.startInitialMembers();
+    for (const name of members.initialMembers) {
       const { kvs } = await ask(name, (client) => client.range({ key }, 2000));
       expect(Buffer.from(kvs[0]!.value!)).toEqual(value);
     }
-    const fetching = members.founders.filter((name) => members.logOf(name).includes("gets a snapshot"));
+    const fetching = members.initialMembers.filter((name) => members.logOf(name).includes("gets a snapshot"));
     expect(fetching).toEqual(["m3"]);
     expect(members.logOf("m3")).toContain("their hash differs");
   }, 120_000);
@@ -121,7 +121,7 @@ whereEtcdIsInstalled("a member whose etcd has another value than the others", ()
 whereEtcdIsInstalled("members whose member/ is replaced by a restore of etcd", () => {
   it("serve it, and the last of them starts although the majority needs its vote", async () => {
     await using members = await MemberCluster.plan({ members: 3 });
-    const { founders } = members;
+    const { initialMembers } = members;
     const key = Buffer.from("key");
     const ask = <T>(name: string, call: (client: EtcdClient) => Promise<T>): Promise<T> =>
       eventually(`${name} to serve`, { withinMs: WITHIN_MS }, async () => {
@@ -138,7 +138,7 @@ whereEtcdIsInstalled("members whose member/ is replaced by a restore of etcd", (
       expect(`${exitCode} ${stderr}`).toMatch(/^0 /);
     };
     const saved = `${members.planOf("m1").dataDir}.db`;
-    const all = founders.map((name) => `${name}=${members.planOf(name).peerUrl}`).join();
+    const all = initialMembers.map((name) => `${name}=${members.planOf(name).peerUrl}`).join();
     const restore = async (name: string): Promise<void> => {
       await members.kill(name);
       const { dataDir, peerUrl } = members.planOf(name);
@@ -149,13 +149,13 @@ whereEtcdIsInstalled("members whose member/ is replaced by a restore of etcd", (
       await rm(`${dataDir}.new`, { recursive: true });
     };
 
-    members.startFounders();
+    members.startInitialMembers();
     await put("m1", "good");
     await etcdctl("snapshot", "save", saved);
     // The first round finds directories that Quorate began, and the second finds directories that it took over.
     for (const _round of [1, 2]) {
       await put("m1", "spoiled");
-      await Promise.all(founders.map(restore));
+      await Promise.all(initialMembers.map(restore));
       for (const name of ["m1", "m2"]) members.start(name);
       expect([await get("m1"), await get("m2")]).toEqual(["good", "good"]);
     }

@@ -75,7 +75,7 @@ function suite(): void {
     };
     for (const [name, text] of Object.entries(rules))
       writeFileSync(join(scene.directory, name), text.replace(/^ +for: .*\n/gm, "").replaceAll("[5m]", "[15s]"));
-    const members = scene.cluster.founders.map((instance) => ({
+    const members = scene.cluster.initialMembers.map((instance) => ({
       targets: [scene.address(instance)],
       labels: { instance, ...OF_THE_OPERATOR },
     }));

@@ -50,7 +50,7 @@ export class Scene implements AsyncDisposable {
     // A busy test machine must not cause elections.
     const flags = ["--election-timeout", "3000", "--ballast-bytes", "0", ...(options.flags ?? [])];
     this.cluster = this.owned.use(await MemberCluster.plan({ ...options, environment, flags }));
-    for (const name of this.cluster.founders) {
+    for (const name of this.cluster.initialMembers) {
       const tls = name === options.expiring ? await this.#expiringCertificate() : [];
       this.cluster.start(name, "--data-dir", options.dataDirs?.[name] ?? this.diskOf(name), ...tls);
     }

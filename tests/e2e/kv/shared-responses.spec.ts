@@ -10,7 +10,7 @@ describe("concurrent reads of large values", () => {
   // Within a whole member, the responses to several clients come in the same memory, which is used again later.
   it("give each client its own bytes", async () => {
     await using cluster = await MemberCluster.plan({ members: 1 });
-    cluster.startFounders();
+    cluster.startInitialMembers();
     await cluster.leader();
     const { address } = cluster.planOf("m1");
     const clients = Array.from({ length: CLIENTS }, (_, at) => ({

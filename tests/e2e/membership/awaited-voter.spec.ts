@@ -75,7 +75,7 @@ describe("a voter that a majority needs", () => {
     "never comes to a single member, which tells how to go on alone",
     async () => {
       await using cluster = await MemberCluster.plan({ members: 1 }, 1);
-      cluster.startFounders();
+      cluster.startInitialMembers();
       await writeAt(cluster, "m1");
       const id = await addVoter(cluster);
 
@@ -101,7 +101,7 @@ describe("a voter that a majority needs", () => {
     "is missing beside a member that is down: it is removed when that one is back, or it starts",
     async () => {
       await using cluster = await MemberCluster.plan({ members: 2 }, 1);
-      cluster.startFounders();
+      cluster.startInitialMembers();
       await writeAt(cluster, "m1");
       await writeAt(cluster, "m2");
       const id = await addVoter(cluster);

@@ -14,14 +14,14 @@ describe("initial members that lost their disks", () => {
 
   beforeAll(async () => {
     members = await MemberCluster.plan({ members: 3 });
-    members.startFounders();
+    members.startInitialMembers();
     await members.leader();
     // The tests expect revision 2, so the put must not be repeated.
     await withClient("m1", (client) => client.range({ key: Buffer.from("only") }));
     await withClient("m1", (client) =>
       client.put({ key: Buffer.from("only"), value: Buffer.from("copy") }, WITHIN_MS),
     );
-    await Promise.all(members.founders.map((name) => members.stop(name)));
+    await Promise.all(members.initialMembers.map((name) => members.stop(name)));
     for (const name of ["m2", "m3"]) await members.wipe(name);
   }, 120_000);
 
@@ -62,7 +62,7 @@ describe("initial members that lost their disks", () => {
     await logs("m2", "this member has lost its data. They are on m1 (revision 2,");
     expect(members.logOf("m1")).toContain(`quorate recover --data-dir ${members.planOf("m1").dataDir}`);
     expect(members.logOf("m1")).not.toContain('"role":"leader"');
-    await Promise.all(members.founders.map((name) => members.kill(name)));
+    await Promise.all(members.initialMembers.map((name) => members.kill(name)));
   }, 90_000);
 
   it("start a cluster without it on request, and it keeps its data and stays out", async () => {

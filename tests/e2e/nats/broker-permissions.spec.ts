@@ -112,8 +112,8 @@ describe("a cluster on a broker with permissions", () => {
     await eventually("the leader to be another", { withinMs: WITHIN_MS }, async () => {
       return (await leadership()).leader === target;
     });
-    const founder = ["n1", "n2", "n3"].find((name) => target === BigInt(`0xa${name.slice(1)}`));
-    await cluster.process(founder ?? "n4").kill();
+    const initialMember = ["n1", "n2", "n3"].find((name) => target === BigInt(`0xa${name.slice(1)}`));
+    await cluster.process(initialMember ?? "n4").kill();
     await untilWritable(cluster.address, WITHIN_MS);
     expect(violations()).toEqual([]);
   }, 120_000);

@@ -76,7 +76,7 @@ async function overheard(servers: string, cluster: string): Promise<readonly str
 describe("a client of the broker without a secret", () => {
   it("hears nothing that is meant for others at a member, whose HTTP/JSON can be off", async () => {
     await using cluster = await MemberCluster.plan({ members: 1, flags: ["--enable-grpc-gateway=false"] });
-    cluster.startFounders();
+    cluster.startInitialMembers();
     const { natsUrl, address } = cluster.planOf("m1");
     const http = new HttpCaller(address);
     await eventually(

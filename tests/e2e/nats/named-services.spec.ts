@@ -59,7 +59,7 @@ describe("services on the brokers of three members", () => {
       OTEL_TRACES_SAMPLER: "parentbased_always_off",
     };
     members = cleanUp.use(await MemberCluster.plan({ members: 3, environment }));
-    for (const name of members.founders)
+    for (const name of members.initialMembers)
       members.start(name, "--audit-log", join(members.planOf(name).dataDir, "..", `${name}.audit`));
     await members.leader();
     orders = await clientAt("m1", "orders");
@@ -110,7 +110,7 @@ describe("services on the brokers of three members", () => {
     });
     // The overview has the notes at all members. Metrics lack that of a fan-out which hasn't yet returned to the leader.
     const metrics = await eventually("the notes of all fan-outs at the leader", WITHIN, async () => {
-      const texts = await Promise.all(members.founders.map(metricsOf));
+      const texts = await Promise.all(members.initialMembers.map(metricsOf));
       return texts.every((text) => text.includes("quorate_nats_watchers 7\n")) && texts;
     });
     for (const text of metrics) expect(text).toContain('quorate_service_watchers{service="orders"} 4\n');

@@ -63,7 +63,7 @@ describe("a member with --nats-clients and a memory limit", () => {
       `${LIMIT_MIB}MiB`,
     ];
     cluster = await MemberCluster.plan({ members: 1, flags, environment: { GODEBUG: "gctrace=1" } });
-    cluster.startFounders();
+    cluster.startInitialMembers();
     await untilWritable(cluster.planOf("m1").address, WITHIN_MS);
   }, WITHIN_MS);
 

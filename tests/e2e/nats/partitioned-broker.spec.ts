@@ -17,7 +17,7 @@ describe("a member whose broker is cut off", () => {
     const open = async (port: number): Promise<void> =>
       void links.set(port, cleanUp.use(await TcpLink.open(port, { host: HOST, port })));
     cluster = cleanUp.use(await MemberCluster.plan({ members: 3, advertised: { host: HOST, open } }));
-    cluster.startFounders();
+    cluster.startInitialMembers();
   });
   afterAll(() => cleanUp.disposeAsync());
 
@@ -45,11 +45,11 @@ describe("a member whose broker is cut off", () => {
 
   /** Waits until only the member `cut` is out of service. */
   async function untilOnlyOut(cut: string | undefined): Promise<void> {
-    const wanted = cluster.founders.map((name) =>
+    const wanted = cluster.initialMembers.map((name) =>
       name === cut ? "not ready, takes no puts" : "ready, takes puts",
     );
     await eventually(`${cut ?? "no member"} to be out of service`, SOON, async () => {
-      expect(await Promise.all(cluster.founders.map(stateOf))).toEqual(wanted);
+      expect(await Promise.all(cluster.initialMembers.map(stateOf))).toEqual(wanted);
       return true;
     });
   }
@@ -59,10 +59,10 @@ describe("a member whose broker is cut off", () => {
     async (role) => {
       // No put comes before the first cut. So reads have a direct way to the leader, and puts have none.
       await eventually("all members to be ready", SOON, async () =>
-        (await Promise.all(cluster.founders.map(isReady))).every(Boolean),
+        (await Promise.all(cluster.initialMembers.map(isReady))).every(Boolean),
       );
       const leader = await cluster.leader();
-      const cut = cluster.founders.find((name) => (name === leader) === (role === "leader"))!;
+      const cut = cluster.initialMembers.find((name) => (name === leader) === (role === "leader"))!;
 
       cutBrokerOf(cut);
       try {

@@ -52,7 +52,7 @@ describe("the health of a cluster", () => {
 
   beforeAll(async () => {
     cluster = await MemberCluster.plan({ members: 3, flags: ["--auto-heal"] });
-    cluster.startFounders();
+    cluster.startInitialMembers();
     await cluster.leader();
     await until("a reserve", () => doctor("m1"), "survives the loss of 1 more");
   }, STEP_MS);

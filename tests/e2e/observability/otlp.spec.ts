@@ -77,7 +77,7 @@ describe("metrics and logs over OTLP", () => {
       members: 1,
       environment: exportingTo(collector, 3_600_000),
     });
-    members.startFounders();
+    members.startInitialMembers();
     await members.leader();
     const { address } = members.planOf("m1");
     for (const key of ["YQ==", "Yg=="]) await new HttpCaller(address).post("/v3/kv/put", { key });

@@ -37,7 +37,7 @@ describe("a member logs no warning", () => {
     cleanUp = new AsyncDisposableStack();
     certificates = cleanUp.use(await certificatesDirectory()).path;
     members = cleanUp.use(await MemberCluster.plan({ members: 1, certificates }));
-    members.startFounders();
+    members.startInitialMembers();
     await members.leader();
   });
 

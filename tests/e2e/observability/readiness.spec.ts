@@ -9,7 +9,7 @@ import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
 const WITHIN_MS = 40_000;
-const FOUNDERS = "n1=a1,n2=a2,n3=a3";
+const INITIAL_MEMBERS = "n1=a1,n2=a2,n3=a3";
 
 // Goal: probes report the true state of a process: without a broker, without a leader, in service, after the loss of
 // the broker, and at the end. Liveness never fails when a restart would not help. Method: the processes of an external
@@ -42,7 +42,7 @@ describe("the probes of real processes", () => {
   function startNode(name: string): Promise<void> {
     return start("raft-node", name, [
       ...["--member-id", name.replace("n", "a"), "--cluster-id", "c1", "--data-dir", join(directory.path, name)],
-      ...["--initial-cluster", FOUNDERS, "--initial-cluster-state", "new", "--ballast-bytes", "0"],
+      ...["--initial-cluster", INITIAL_MEMBERS, "--initial-cluster-state", "new", "--ballast-bytes", "0"],
     ]);
   }
 

@@ -35,7 +35,7 @@ describe("the timeline", () => {
 
   beforeAll(async () => {
     cluster = await MemberCluster.plan({ members: 3, flags: ["--bcrypt-cost", "4"] });
-    cluster.startFounders();
+    cluster.startInitialMembers();
     await cluster.leader();
   });
   afterAll(() => cluster[Symbol.asyncDispose]());
@@ -77,7 +77,7 @@ describe("the timeline", () => {
 
     await cluster.stop(survivor);
     const startedAt = Date.now();
-    cluster.startFounders();
+    cluster.startInitialMembers();
     await cluster.leader();
     await until(other, ["member-started", "leader-elected", "member-back"], startedAt);
     expect(await eventsAt(other)).toEqual(expect.arrayContaining([...first, ...outage]));

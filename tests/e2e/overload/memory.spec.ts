@@ -38,7 +38,7 @@ describe("a member with a memory limit", () => {
     const flags = ["--cert-file", own.cert, "--key-file", own.key, "--peer-auto-tls", "--bcrypt-cost=4"];
     const environment = { QUORATE_MEMORY_LIMIT: `${LIMIT_MIB}MiB` };
     cluster = await MemberCluster.plan({ members: 1, isEncrypted: true, flags, environment });
-    cluster.startFounders();
+    cluster.startInitialMembers();
     await eventually("the member to serve", { withinMs: WITHIN_MS }, () =>
       cluster.logOf("m1").includes("serving client requests"),
     );

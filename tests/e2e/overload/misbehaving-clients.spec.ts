@@ -23,7 +23,7 @@ describe("a member with little memory", () => {
 
   beforeAll(async () => {
     cluster = await MemberCluster.plan({ members: 1, flags: ["--memory-limit", `${LIMIT_MIB}MiB`] });
-    cluster.startFounders();
+    cluster.startInitialMembers();
     await cluster.leader();
     client = new EtcdClient({ address: address(), deadlineMs: 20_000 });
   }, 90_000);
@@ -165,9 +165,9 @@ describe("a member with little memory", () => {
 describe("a follower of a busy cluster", () => {
   it("never answers a serializable read with less than it has answered before", async () => {
     await using cluster = await MemberCluster.plan({ members: 3 });
-    cluster.startFounders();
+    cluster.startInitialMembers();
     const leader = await cluster.leader();
-    const [writer, reader] = [leader, cluster.founders.find((name) => name !== leader)!].map(
+    const [writer, reader] = [leader, cluster.initialMembers.find((name) => name !== leader)!].map(
       (name) => new EtcdClient({ address: cluster.planOf(name).address }),
     ) as [EtcdClient, EtcdClient];
     const key = bytes("k");

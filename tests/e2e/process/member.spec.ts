@@ -109,10 +109,10 @@ describe("members that are a process each, with a broker of their own", () => {
   it("have all data after all of them were killed at once", async () => {
     const writing = new WriteLoad({ prefix: "all/", writers: 4 }, client("m1"));
     await writing.untilAcknowledged(50, WITHIN_MS);
-    await Promise.all(members.founders.map((name) => members.kill(name)));
+    await Promise.all(members.initialMembers.map((name) => members.kill(name)));
     await writing.stop();
-    members.startFounders();
-    for (const name of members.founders) await serving(name);
+    members.startInitialMembers();
+    for (const name of members.initialMembers) await serving(name);
     expect(await writing.violations()).toEqual([]);
   }, 120_000);
 
@@ -231,7 +231,7 @@ const describeWithClients = findProgram("etcdctl") && findProgram("curl") ? desc
 describeWithClients("members that encrypt everything", () => {
   it("serve only clients with a certificate", async () => {
     await using members = await MemberCluster.plan({ members: 3, isEncrypted: true, flags: TLS_FLAGS });
-    members.startFounders();
+    members.startInitialMembers();
     const etcdctl = (...args: readonly string[]): Promise<Finished> =>
       run("etcdctl", [`--endpoints=https://${members.plans[0]!.address}`, ...args], {
         environment: { ETCDCTL_API: "3" },

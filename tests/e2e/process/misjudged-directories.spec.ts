@@ -88,7 +88,7 @@ whereEtcdIsInstalled("a takeover", () => {
   it("says calmly for whom it waits while the others are etcds", async () => {
     await using members = await MemberCluster.plan({ members: 3, flags: FAST });
     await using etcd = new EtcdMembers(members);
-    for (const name of members.founders) etcd.start(name);
+    for (const name of members.initialMembers) etcd.start(name);
     await etcdctl(members, "put", "a", "1");
     await etcd.end("m1", "SIGTERM");
     members.start("m1");

@@ -21,7 +21,7 @@ describe("a member whose installed files are gone", () => {
       program: join(installed, "main.js"),
       flags: ["--bcrypt-cost", "4", "--audit-log", join(directory.path, "audit.log")],
     });
-    members.startFounders();
+    members.startInitialMembers();
     await members.leader();
     rmSync(installed, { recursive: true });
 

@@ -19,7 +19,7 @@ describe("a queue in an incident", () => {
 
   beforeAll(async () => {
     cluster = cleanUp.use(await MemberCluster.plan({ members: 1 }));
-    cluster.startFounders();
+    cluster.startInitialMembers();
     await cluster.leader();
     client = cleanUp.use(
       await QuorateClient.connect({ servers: cluster.planOf("m1").natsUrl, cluster: cluster.name }),

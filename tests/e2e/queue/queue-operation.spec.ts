@@ -15,7 +15,7 @@ describe("a queue in operation", () => {
 
   beforeAll(async () => {
     cluster = cleanUp.use(await MemberCluster.plan({ members: 1 }));
-    cluster.startFounders();
+    cluster.startInitialMembers();
     await cluster.leader();
   }, 90_000);
   afterAll(() => cleanUp.disposeAsync(), 30_000);

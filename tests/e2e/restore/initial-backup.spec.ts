@@ -40,7 +40,7 @@ it("an initial member restores --initial-backup once, also after a wrong id, a f
       dataDir,
     ]);
 
-  members.startFounders();
+  members.startInitialMembers();
   await read();
   await client.put({ key, value: Buffer.from("backed up") });
   await backUp();

@@ -66,7 +66,7 @@ describe("quorate recover", () => {
       const directory = (name: string): string => cluster.planOf(name).dataDir;
       const recover = (...flags: readonly string[]): Promise<Finished> =>
         quorate("recover", "--data-dir", directory("m1"), ...flags);
-      cluster.startFounders();
+      cluster.startInitialMembers();
       await cluster.leader();
       await ask(cluster, "m1", "kv/put", KEY);
       await ask(cluster, "m1", "auth/user/add", { name: "root", password: "secret" });
@@ -106,7 +106,7 @@ describe("quorate recover", () => {
         const { members = [] } = await ask(cluster, "m1", "cluster/member/list", {}, token);
         return members.filter(({ isLearner }) => isLearner !== true).length === 3;
       });
-      for (const name of cluster.founders) expect(existsSync(join(directory(name), "former-1"))).toBe(false);
+      for (const name of cluster.initialMembers) expect(existsSync(join(directory(name), "former-1"))).toBe(false);
     },
     240_000,
   );
@@ -124,7 +124,7 @@ describe("quorate recover", () => {
         quorate("recover", "--data-dir", directory("m1"), ...flags);
       const doctor = () => quorate("doctor", "--data-dir", directory("m1"), "-w", "json");
       writeFileSync(key, "ab".repeat(32), { mode: 0o600 });
-      cluster.startFounders();
+      cluster.startInitialMembers();
       await cluster.leader();
       const words = [
         "backup",
@@ -202,7 +202,7 @@ describe("quorate recover", () => {
       await using cluster = await MemberCluster.plan({ members: 3 });
       const directory = (name: string): string => cluster.planOf(name).dataDir;
       const backups = join(directory("m1"), "../backups");
-      cluster.startFounders();
+      cluster.startInitialMembers();
       await cluster.leader();
       await cluster.stop("m1");
       await eventually("a write", WITHIN, async () => (await ask(cluster, "m2", "kv/put", KEY)).header);
@@ -305,7 +305,7 @@ describe("quorate recover", () => {
     async () => {
       await using cluster = await MemberCluster.plan({ members: 1 }, 1);
       const { peerUrl } = cluster.planOf("m2");
-      cluster.startFounders();
+      cluster.startInitialMembers();
       await cluster.leader();
       await eventually(
         "a second member",
@@ -346,7 +346,7 @@ describe("quorate recover", () => {
           WITHIN,
           async () => (await ask(cluster, "m1", "kv/range", KEY)).header?.cluster_id,
         );
-      cluster.startFounders();
+      cluster.startInitialMembers();
       await cluster.leader();
       const formerId = await clusterId();
       await Promise.all([cluster.kill("m2"), cluster.kill("m3")]);

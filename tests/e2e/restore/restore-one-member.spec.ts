@@ -44,7 +44,7 @@ describe("after the loss of all disks", () => {
         timeoutMs: 120_000,
       });
 
-    members.startFounders();
+    members.startInitialMembers();
     await members.leader();
     for (const text of ["wanted", "mistake"]) {
       await client.put({ key, value: Buffer.from(text) });
@@ -59,16 +59,16 @@ describe("after the loss of all disks", () => {
       ]);
     }
     await wipe("m1", "m2", "m3");
-    members.startFounders();
+    members.startInitialMembers();
     const first = await eventually("a refusal", WAIT, () =>
-      members.founders.find((name) => members.hasEnded(name)),
+      members.initialMembers.find((name) => members.hasEnded(name)),
     );
     expect(await members.ended(first)).toBe(73);
     await logs(first, "Cannot begin an empty cluster");
 
     await wipe("m1", "m2", "m3");
     await Promise.all([restore("m1", 2), restore("m2", 3), restore("m3", 3)]);
-    members.startFounders();
+    members.startInitialMembers();
     expect(await eventually("a read", WAIT, () => valueAt(client))).toBe("mistake");
     for (const name of ["m1", "m3"]) {
       await logs(name, "m1: restored to revision 2");

@@ -250,8 +250,8 @@ describe("a cluster that was destroyed", () => {
   it("is restored by separate restores of its members", async () => {
     await using members = await MemberCluster.plan({ members: 3 });
     const token = ["--initial-cluster-token", "again"];
-    const initial = members.founders.map((name) => `${name}=${members.planOf(name).peerUrl}`).join();
-    for (const name of members.founders) {
+    const initial = members.initialMembers.map((name) => `${name}=${members.planOf(name).peerUrl}`).join();
+    for (const name of members.initialMembers) {
       const { peerUrl, dataDir } = members.planOf(name);
       const flags = ["--name", name, "--initial-cluster", initial, "--initial-advertise-peer-urls", peerUrl];
       const made = await restore(
@@ -264,10 +264,10 @@ describe("a cluster that was destroyed", () => {
       );
       expect(made).toMatchObject({ exitCode: 0 });
     }
-    for (const name of members.founders) members.start(name, ...token);
+    for (const name of members.initialMembers) members.start(name, ...token);
     const { address } = members.planOf("m1");
     await untilWritable(address, 30_000);
-    for (const name of members.founders)
+    for (const name of members.initialMembers)
       await eventually(`${name} to have what was restored`, { withinMs: 10_000 }, async () => {
         expect(await hashAt(members.planOf(name).address, middle)).toEqual(expected);
         return true;

@@ -19,7 +19,7 @@ describe("a directory that a snapshot was restored into", () => {
     symlinkSync(serviceMain("quorate"), link);
     const etcdctl = (...words: readonly string[]): Promise<string> =>
       succeed(nodeExecutable, [link, ...words]);
-    const founders = cluster.plans.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
+    const initialMembers = cluster.plans.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
     const restore = (name: string, into: string): Promise<string> =>
       etcdctl(
         ...[
@@ -31,11 +31,11 @@ describe("a directory that a snapshot was restored into", () => {
           "--data-dir",
           into,
           "--initial-cluster",
-          founders,
+          initialMembers,
         ],
         ...["--initial-advertise-peer-urls", cluster.planOf(name).peerUrl],
       );
-    cluster.startFounders();
+    cluster.startInitialMembers();
     await cluster.leader();
     await etcdctl("snapshot", "save", snapshot, "--endpoints", address);
     for (const { name, dataDir: directory } of cluster.plans) {
@@ -89,7 +89,7 @@ describe("a directory that a snapshot was restored into", () => {
     symlinkSync(serviceMain("quorate"), link);
     const etcdctl = (...words: readonly string[]): Promise<string> =>
       succeed(nodeExecutable, [link, ...words]);
-    const founders = cluster.plans.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
+    const initialMembers = cluster.plans.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
     const empty = async (name: string): Promise<void> => {
       await cluster.kill(name);
       await cluster.wipe(name);
@@ -99,7 +99,7 @@ describe("a directory that a snapshot was restored into", () => {
       await empty(name);
       await etcdctl(
         ...["snapshot", "restore", `${dataDir}.${snapshot}`, "--name", name, "--data-dir", plan.dataDir],
-        ...["--initial-cluster", founders, "--initial-advertise-peer-urls", plan.peerUrl],
+        ...["--initial-cluster", initialMembers, "--initial-advertise-peer-urls", plan.peerUrl],
         ...["--initial-cluster-token", "stacked"],
       );
     };
@@ -114,7 +114,7 @@ describe("a directory that a snapshot was restored into", () => {
           (await etcdctl("get", "key", "--endpoints", plan.address)).includes(value),
         );
     };
-    cluster.startFounders();
+    cluster.startInitialMembers();
     await cluster.leader();
     for (const value of ["older", "newer"]) {
       await etcdctl("put", "key", value, "--endpoints", address);

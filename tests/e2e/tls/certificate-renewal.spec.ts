@@ -100,10 +100,10 @@ describe("certificates, keys and CAs are renewed without a failed request or a l
     await using directory = await temporaryDirectory("renewal");
     const issued = new IssuedCertificates(directory.path);
     await using members = await MemberCluster.plan({ members: 3, isEncrypted: true });
-    const { founders, plans } = members;
+    const { initialMembers, plans } = members;
     await issued.certs(
       "create",
-      ...founders.flatMap((name) => ["--member", `${name}=127.0.0.1`]),
+      ...initialMembers.flatMap((name) => ["--member", `${name}=127.0.0.1`]),
       "--clients=app",
     );
     const natsUrlOf = (name: string): string => members.planOf(name).natsUrl.replace("nats:", "tls:");
@@ -129,9 +129,9 @@ describe("certificates, keys and CAs are renewed without a failed request or a l
         // The brokers of the others listen at their peer URLs themselves.
         name === "m3" ? "--peer-cert-allowed-hostname=127.0.0.1" : "--peer-skip-client-san-verification",
       );
-    for (const name of founders) start(name);
+    for (const name of initialMembers) start(name);
     const listenersAt = (protocol: Protocol, url: (name: string) => string): Listener[] =>
-      founders.map((member) => ({ member, protocol, port: Number(url(member).split(":").at(-1)) }));
+      initialMembers.map((member) => ({ member, protocol, port: Number(url(member).split(":").at(-1)) }));
     await renewEverything({
       issued,
       addresses: plans.map(({ address }) => address),

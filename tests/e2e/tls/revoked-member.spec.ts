@@ -18,7 +18,7 @@ it("a member whose certificate is revoked loses its direct connections, and the 
   await using cluster = await MemberCluster.plan({ members: 3, isEncrypted: "peers" });
   const at = (name: string): string => join(directory.path, name);
   const authority = new TestAuthority("members", new TestAuthority("root"));
-  const pairs = new Map(cluster.founders.map((name) => [name, authority.issue()]));
+  const pairs = new Map(cluster.initialMembers.map((name) => [name, authority.issue()]));
   const revoke = (name: string, ...revoked: readonly CertificatePair[]): void => {
     const serials = revoked.map(({ cert }) => new X509Certificate(cert).serialNumber);
     writeFileSync(
@@ -38,7 +38,7 @@ it("a member whose certificate is revoked loses its direct connections, and the 
     );
   }
   const leader = await cluster.leader();
-  const [outcast, follower] = cluster.founders.filter((name) => name !== leader) as [string, string];
+  const [outcast, follower] = cluster.initialMembers.filter((name) => name !== leader) as [string, string];
   const [ofOutcast, ofFollower] = [outcast, follower].map(
     (name) => new EtcdClient({ address: cluster.planOf(name).address }),
   ) as [EtcdClient, EtcdClient];

@@ -115,7 +115,7 @@ describe("TLS on every listener", () => {
 
   async function startMember(
     flags: readonly string[],
-    otherFounders = "",
+    otherInitialMembers = "",
   ): Promise<Readonly<Record<"client" | "http" | "metrics" | "page" | "nats" | "peer", number>>> {
     const cluster = await MemberCluster.plan({ members: 1, isEncrypted: true });
     members.push(cluster);
@@ -123,7 +123,7 @@ describe("TLS on every listener", () => {
     const [http = 0, metrics = 0, page = 0] = await freePorts(3);
     cluster.start(
       plan.name,
-      ...["--initial-cluster", `${plan.name}=${plan.peerUrl}${otherFounders}`],
+      ...["--initial-cluster", `${plan.name}=${plan.peerUrl}${otherInitialMembers}`],
       ...["--listen-client-http-urls", `https://127.0.0.1:${http}`],
       ...["--listen-metrics-urls", `https://127.0.0.1:${metrics}`],
       ...["--listen-page-urls", `https://127.0.0.1:${page}`],

@@ -44,7 +44,7 @@ describe("quorate changes", () => {
 
   beforeAll(async () => {
     members = owned.use(await MemberCluster.plan({ members: 1, flags: SMALL_BALLAST }));
-    members.startFounders();
+    members.startInitialMembers();
     const { natsUrl, dataDir, address } = members.planOf(await members.leader());
     client = owned.use(await QuorateClient.connect({ servers: natsUrl, cluster: members.name }));
     directory = owned.use(await temporaryDirectory("changes")).path;

@@ -26,7 +26,7 @@ export async function startSites(
   const isIpv6 = subnet.includes(":");
   const ipOf = (index: number): string => `${subnet}${index + 1}`;
   const urlOf = (index: number): string => `http://${isIpv6 ? `[${ipOf(index)}]` : ipOf(index)}:2380`;
-  const founders = plan.founders.map((name, index) => `${name}=${urlOf(index)}`).join();
+  const initialMembers = plan.initialMembers.map((name, index) => `${name}=${urlOf(index)}`).join();
   const hosts = new Map<string, Host>();
   for (const [index, { name, address, natsUrl, flags, environment }] of plan.plans.entries()) {
     await network.addSite(name, { delayMs: 10, rate: "10mbit" });
@@ -38,7 +38,7 @@ export async function startSites(
     const urls = ["--listen-peer-urls", "http://0.0.0.0:2380", "--initial-advertise-peer-urls", urlOf(index)];
     plan.replan(name, {
       environment,
-      flags: [...flags, ...urls, "--initial-cluster", founders, "--site", name],
+      flags: [...flags, ...urls, "--initial-cluster", initialMembers, "--site", name],
     });
   }
   const assignments = Object.entries(variables).map(([name, value]) => `${name}=${value}`);

@@ -33,18 +33,18 @@ export class ExternalCluster extends ContainerCluster {
     const common = (name: string): readonly string[] => [
       ...["--name", name, "--cluster", NAME, "--nats-url", natsUrls.join()],
     ];
-    const founders = numbered("n", members).map((name, at) => ({ name, memberId: `${at + 1}a` }));
-    const founding = [
-      ...["--initial-cluster", founders.map(({ name, memberId }) => `${name}=${memberId}`).join()],
+    const initialMembers = numbered("n", members).map((name, at) => ({ name, memberId: `${at + 1}a` }));
+    const bootstrap = [
+      ...["--initial-cluster", initialMembers.map(({ name, memberId }) => `${name}=${memberId}`).join()],
       ...["--initial-cluster-state", "new"],
     ];
     await cluster.add(
       ...brokerNames.map((name, at) => cluster.#broker(name, brokerNames, ports[at]!)),
-      ...founders.map(({ name, memberId }) =>
+      ...initialMembers.map(({ name, memberId }) =>
         cluster.#part({ service: "raft-node", name, memberId }, { keepsData: true }, [
           ...common(name),
           ...["--member-id", memberId, "--cluster-id", "c1", "--data-dir", "/data/member"],
-          ...["--ballast-bytes", "0", ...founding],
+          ...["--ballast-bytes", "0", ...bootstrap],
         ]),
       ),
       ...numbered("fanout", fanouts).map((name) =>
@@ -56,7 +56,7 @@ export class ExternalCluster extends ContainerCluster {
         return cluster.#part({ service: "kv-gateway", name, clientUrl }, { ports: [[CLIENTS, port]] }, [
           ...common(name),
           ...["--listen-client-urls", `http://0.0.0.0:${CLIENTS}`, "--advertise-client-urls", clientUrl],
-          ...["--home-member", founders[at % founders.length]!.memberId],
+          ...["--home-member", initialMembers[at % initialMembers.length]!.memberId],
         ]);
       }),
     );

@@ -29,7 +29,7 @@ describeWithPreloading("a load that is killed, or loses power,", () => {
 
   beforeAll(async () => {
     source = await MemberCluster.plan({ members: 1 });
-    source.startFounders();
+    source.startInitialMembers();
     await source.leader();
     const { address, dataDir } = source.planOf("m1");
     const client = new EtcdClient({ address });

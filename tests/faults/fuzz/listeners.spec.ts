@@ -24,7 +24,7 @@ describe(`members whose clients send anything (FUZZ_SEED=${SEED})`, () => {
         members: MEMBERS,
         flags: ["--memory-limit", `${LIMIT_MIB}MiB`],
       });
-      cluster.startFounders();
+      cluster.startInitialMembers();
       const { address, natsUrl } = cluster.planOf(await cluster.leader());
       const doors: readonly (readonly [port: number, draw: (prng: Prng) => Session, success: string])[] = [
         [portOf(natsUrl), (prng) => natsSession(prng, cluster.name), "MSG _INBOX.f.1 1"],
@@ -32,7 +32,7 @@ describe(`members whose clients send anything (FUZZ_SEED=${SEED})`, () => {
         [portOf(address), http2Session, "grpc-status"],
       ];
       const faults = (): string[] =>
-        cluster.founders.flatMap((name) => [
+        cluster.initialMembers.flatMap((name) => [
           ...(cluster.hasEnded(name) ? [`${name} has ended: ${cluster.logOf(name).slice(-2000)}`] : []),
           ...(cluster.logOf(name).match(/^.*(?:met a bug|"broker connection changed").*$/gm) ?? []),
         ]);
@@ -64,7 +64,7 @@ describe(`members whose clients send anything (FUZZ_SEED=${SEED})`, () => {
         await Promise.allSettled(fuzzing);
         expect(faults()).toEqual([]);
       }
-      for (const name of cluster.founders)
+      for (const name of cluster.initialMembers)
         expect(peakMemoryMib(cluster.pidOf(name)!)).toBeLessThan(LIMIT_MIB);
       // Sessions that fail at their first bytes would test little.
       expect(successes).toEqual(successes.map((count) => Math.max(count, SESSIONS / 50)));

@@ -23,12 +23,12 @@ describeWithNetwork("members that listen at 0.0.0.0", () => {
         await network.addHost("m2", `${ipOf(2)}/64`),
       ];
       const addressOf = (at: number): string => `[${ipOf(at + 1)}${zone}]`;
-      const founders = hosts.map(({ name }, at) => `${name}=http://${addressOf(at)}:2380`).join();
+      const initialMembers = hosts.map(({ name }, at) => `${name}=http://${addressOf(at)}:2380`).join();
       hosts.forEach((host, at) =>
         host.startMember(
           addressOf(at),
           "--initial-cluster",
-          founders,
+          initialMembers,
           "--listen-metrics-urls",
           "http://0.0.0.0:2381",
         ),
@@ -83,9 +83,9 @@ describeWithNetwork("two members whose flags don't name each other", () => {
       await using network = await TestNetwork.create();
       const [one, other] = ["10.9.0.1", "10.9.0.2"];
       const [m1, m2] = [await network.addHost("m1", `${one}/24`), await network.addHost("m2", `${other}/24`)];
-      const founders = `m1=http://${one}:2380,m2=http://${other}:2380`;
-      m1.startMember(one, "--initial-cluster", founders);
-      m2.startMember(other, "--initial-cluster", founders);
+      const initialMembers = `m1=http://${one}:2380,m2=http://${other}:2380`;
+      m1.startMember(one, "--initial-cluster", initialMembers);
+      m2.startMember(other, "--initial-cluster", initialMembers);
       for (const host of [m1, m2]) await host.serves();
 
       await Promise.all([m1.stopMember("SIGTERM"), m2.stopMember("SIGTERM")]);
@@ -109,8 +109,8 @@ describeWithNetwork("three members that know each other by name", () => {
       const hosts: Host[] = [];
       for (const [name, ip] of Object.entries(ips)) hosts.push(await network.addHost(name, `${ip}/24`));
       const [m1, m2, m3] = hosts as [Host, Host, Host];
-      const founders = hosts.map(({ name }) => `${name}=http://${name}:2380`).join();
-      const start = (host: Host): void => host.startMember(host.name, "--initial-cluster", founders);
+      const initialMembers = hosts.map(({ name }) => `${name}=http://${name}:2380`).join();
+      const start = (host: Host): void => host.startMember(host.name, "--initial-cluster", initialMembers);
       hosts.forEach(start);
       for (const host of hosts) await host.serves();
 

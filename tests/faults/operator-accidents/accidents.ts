@@ -137,7 +137,7 @@ export interface TwoClusters {
 /** Checks that the first member and the other two report each other as another cluster, and that no gateway mixes them. */
 export async function checkTwoClusters(site: Site, { ofGrown, ofEmpty }: TwoClusters): Promise<void> {
   const { operator, names } = site;
-  const [founder, second] = names;
+  const [initialMember, second] = names;
   const marks = new Map<string, Set<string>>(names.map((name) => [name, new Set()]));
   let round = 0;
   /** A gateway may refuse. If it answers, it must have its own writes, and the data of one cluster. */
@@ -159,10 +159,10 @@ export async function checkTwoClusters(site: Site, { ofGrown, ofEmpty }: TwoClus
 
   await operator.until("both sides to log TWO CLUSTERS", async () => {
     await sampleAll();
-    return isMixed() || (hasLogged([founder]) && hasLogged(names.slice(1)));
+    return isMixed() || (hasLogged([initialMember]) && hasLogged(names.slice(1)));
   });
   expect([...marks].filter(([, { size }]) => size > 1)).toEqual([]);
-  for (const name of [founder, second]) {
+  for (const name of [initialMember, second]) {
     const { problems } = await operator.untilDoctor(
       name,
       "report two clusters",

@@ -269,13 +269,13 @@ describe("members that a snapshot was restored into while the clock was two hour
     const endpoints = `--endpoints=https://${cluster.addressOf("m1")}`;
     await succeed(nodeExecutable, [etcdctl, "snapshot", "save", snapshot, endpoints, ...operator.login]);
     await cluster.kill(...THREE);
-    const founders = members.plans.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
+    const initialMembers = members.plans.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
     const later = new Date(Date.now() + TWO_HOURS_MS);
     for (const { name, peerUrl, dataDir } of members.plans) {
       await members.wipe(name);
       await succeed(nodeExecutable, [
         ...[etcdctl, "snapshot", "restore", snapshot, "--name", name, "--data-dir", dataDir],
-        ...["--initial-cluster", founders, "--initial-advertise-peer-urls", peerUrl],
+        ...["--initial-cluster", initialMembers, "--initial-advertise-peer-urls", peerUrl],
       ]);
       for (const file of readdirSync(dataDir, { recursive: true, encoding: "utf8" }))
         utimesSync(join(dataDir, file), later, later);

@@ -10,7 +10,7 @@ const LINK_HOST = "127.0.0.2";
 
 export interface MemberSiteOptions {
   /** The number of members in `--initial-cluster`. Default: all three. */
-  readonly founders?: number;
+  readonly initialMembers?: number;
   readonly flags?: readonly string[];
   /** The members reach each other only through links, which `cutOff` needs. */
   readonly hasLinks?: boolean;
@@ -32,14 +32,14 @@ export class MemberSite implements Site, AsyncDisposable {
   }
 
   /** The members are not started. */
-  static async plan({ founders = 3, flags = [], hasLinks = false }: MemberSiteOptions): Promise<MemberSite> {
+  static async plan({ initialMembers = 3, flags = [], hasLinks = false }: MemberSiteOptions): Promise<MemberSite> {
     const links = new Map<number, TcpLink>();
     const open = async (port: number): Promise<void> => {
       links.set(port, await TcpLink.open(port, { host: LINK_HOST, port }));
     };
     const network = hasLinks && { advertised: { host: LINK_HOST, open } };
     return new MemberSite(
-      await SecuredMembers.plan({ members: founders, spare: 3 - founders, flags, ...network }),
+      await SecuredMembers.plan({ members: initialMembers, spare: 3 - initialMembers, flags, ...network }),
       links,
     );
   }

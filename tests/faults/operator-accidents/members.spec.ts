@@ -49,7 +49,7 @@ async function grow(site: MemberSite): Promise<void> {
 describe("the only initial member of a grown cluster", () => {
   walk(
     "starts without its volume: both clusters report each other, and no gateway mixes them",
-    { founders: 1, flags: HEALING },
+    { initialMembers: 1, flags: HEALING },
     async (site) => {
       const { operator, names } = site;
       await grow(site);
@@ -71,7 +71,7 @@ describe("the only initial member of a grown cluster", () => {
 
   walk(
     "is reinstalled after a recovery on another member: it joins, and founds nothing",
-    { founders: 1, flags: HEALING },
+    { initialMembers: 1, flags: HEALING },
     async (site) => {
       const { cluster, operator, names } = site;
       await grow(site);
@@ -91,7 +91,7 @@ describe("the only initial member of a grown cluster", () => {
 });
 
 describe("a copy of a running member", () => {
-  walk("doesn't start at another address", { founders: 2 }, async (site) => {
+  walk("doesn't start at another address", { initialMembers: 2 }, async (site) => {
     const { members, operator } = site;
     site.signal("m2", "SIGSTOP");
     cpSync(site.diskOf("m2"), site.diskOf("m3"), { recursive: true });
@@ -240,14 +240,14 @@ whereEtcdIsInstalled("members that were recovered, and later restored from a sna
       succeed("env", ["ETCDCTL_API=3", "etcdctl", ...words]);
     /** etcd's restore gives the same cluster id each time. */
     const restore = async (): Promise<void> => {
-      const founders = members.plans.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
+      const initialMembers = members.plans.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
       for (const { name, peerUrl, dataDir } of members.plans) {
         const restored = `${dataDir}.restored`;
         await etcdctl(
           ...["snapshot", "restore", snapshot, "--name", name, "--data-dir", restored],
           ...[
             "--initial-cluster",
-            founders,
+            initialMembers,
             "--initial-cluster-token",
             members.name,
             "--initial-advertise-peer-urls",

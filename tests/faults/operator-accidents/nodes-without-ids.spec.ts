@@ -8,7 +8,7 @@ import { nodeExecutable, serviceMain } from "../../harness/repository";
 jest.setTimeout(400_000);
 
 const key = Buffer.from("key");
-const FOUNDERS = "--initial-cluster=n1,n2,n3";
+const INITIAL_MEMBERS = "--initial-cluster=n1,n2,n3";
 const write = (nodes: NamedNodes, text: string) =>
   nodes.until("a write", async () => (await nodes.client.put({ key, value: Buffer.from(text) })).header!);
 const read = (nodes: NamedNodes) =>
@@ -19,7 +19,7 @@ const read = (nodes: NamedNodes) =>
 describe("raft-nodes without ids in their flags", () => {
   it("found a cluster, heal a lost disk, and let a spare take the place of a dead voter", async () => {
     await using nodes = await NamedNodes.start();
-    const flags = [FOUNDERS, "--auto-heal", "--auto-heal-after=5s"];
+    const flags = [INITIAL_MEMBERS, "--auto-heal", "--auto-heal-after=5s"];
     for (const name of ["n1", "n2", "n3"]) nodes.start(name, ...flags);
     await write(nodes, "first");
     const first = await nodes.untilMembers("n1 n2 n3");
@@ -39,10 +39,10 @@ describe("raft-nodes without ids in their flags", () => {
   it("take in an initial member that was left out and a member that was added, but neither after the loss of its disk", async () => {
     await using nodes = await NamedNodes.start();
     // One initial member never comes.
-    const five = `${FOUNDERS},n5,n6`;
+    const five = `${INITIAL_MEMBERS},n5,n6`;
     for (const name of ["n1", "n2", "n5"]) nodes.start(name, five, "--initial-cluster-without=n3,n6");
     await write(nodes, "first");
-    const founders = await nodes.untilMembers("n1 n2 n3 n5 n6");
+    const initialMembers = await nodes.untilMembers("n1 n2 n3 n5 n6");
     nodes.start("n3", five);
     const added = "--initial-cluster-state=existing";
     expect(await nodes.refusalOf("n4", added)).toContain(
@@ -52,7 +52,7 @@ describe("raft-nodes without ids in their flags", () => {
       nodes.client.call(etcdMethods.memberAdd, { peerURLs: ["http://n4:2380"], isLearner: true }),
     );
     nodes.start("n4", added);
-    expect(await nodes.untilMembers("n1 n2 n3 n4:learner n5 n6")).toMatchObject(founders);
+    expect(await nodes.untilMembers("n1 n2 n3 n4:learner n5 n6")).toMatchObject(initialMembers);
     await nodes.wipe("n3", "n4");
     expect(await nodes.refusalOf("n3", five)).toContain("has run before");
     expect(await nodes.refusalOf("n4", added)).toContain("has run before");

@@ -160,9 +160,9 @@ describe("a release on other processors", () => {
     let [revision, hash] = [1, 0];
 
     for (const round of [0, 1]) {
-      for (const [at, name] of cluster.founders.entries())
+      for (const [at, name] of cluster.initialMembers.entries())
         cluster.installArchive(name, machines[(at + round) % 3]!);
-      cluster.startFounders();
+      cluster.startInitialMembers();
       const healthy = () => etcdctl("endpoint", "health", `--endpoints=${addresses.join()}`);
       await eventually("the members to serve", { withinMs: START_MS, everyMs: 1000 }, healthy);
       if (round > 0) expect(await hashesAt(addresses, revision)).toEqual([hash, hash, hash]);
@@ -179,7 +179,7 @@ describe("a release on other processors", () => {
         for (const [at, file] of backups.entries())
           await etcdctl("snapshot", "save", file, `--endpoints=${addresses[at]}`);
       // After a kill, the next engine has to read the write-ahead logs too.
-      await Promise.all(cluster.founders.map((name) => cluster.kill(name)));
+      await Promise.all(cluster.initialMembers.map((name) => cluster.kill(name)));
     }
 
     // The member on arm64 has made the first backup, and the one on x86-64 the second.

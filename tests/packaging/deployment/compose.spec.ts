@@ -71,15 +71,15 @@ describe("compose files", () => {
 
   it("names the same initial members to all members, with their ports", () => {
     for (const [name, { command, environment }] of Object.entries(stacked.services)) {
-      const founder = `${name}=http://${name}:2380`;
-      expect(environment?.["QUORATE_INITIAL_CLUSTER"]?.split(",")).toContain(founder);
+      const initialMember = `${name}=http://${name}:2380`;
+      expect(environment?.["QUORATE_INITIAL_CLUSTER"]?.split(",")).toContain(initialMember);
       expect(environment?.["QUORATE_LISTEN_PEER_URLS"]).toBe("http://0.0.0.0:2380");
       expect(command).toContain(`--advertise-client-urls=http://${name}:2379`);
     }
     const nodes = Object.entries(external.services).filter(([, { command }]) => command[1] === "raft-node");
-    const founders = nodes.map(([name]) => name);
+    const initialMembers = nodes.map(([name]) => name);
     for (const [, { environment }] of nodes)
-      expect(environment?.["QUORATE_INITIAL_CLUSTER"]).toBe(founders.join());
+      expect(environment?.["QUORATE_INITIAL_CLUSTER"]).toBe(initialMembers.join());
   });
 
   it.each(["m1", "m2"])("makes %s of the stacked file one of two initial members with a witness", (name) => {

@@ -83,7 +83,7 @@ describe("the programs in the image", () => {
           environment: { QUORATE_HEALTH_URL: `http://${address}/readyz` },
         }).then(({ exitCode }) => exitCode);
       expect(await health()).toBe(1);
-      members.startFounders();
+      members.startInitialMembers();
       await eventually("the member to be ready", { withinMs: WITHIN_MS }, async () => (await health()) === 0);
       const response = await fetch(`http://${address}/v3/kv/put`, {
         method: "POST",

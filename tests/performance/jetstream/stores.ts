@@ -36,11 +36,11 @@ export async function stores(): Promise<readonly Store[]> {
 
 async function startQuorate(cleanUp: AsyncDisposableStack): Promise<Members> {
   const { cluster, secrets } = await startSecuredMembers(cleanUp, { members: MEMBERS });
-  const members = cluster.founders.map((name): Member => ({
+  const members = cluster.initialMembers.map((name): Member => ({
     address: { door: "native", brokerUrl: cluster.planOf(name).natsUrl, cluster: cluster.name, ...secrets },
     pids: processTree(cluster.pidOf(name)!),
   }));
-  return async () => leaderFirst(members, cluster.founders.indexOf(await cluster.leader()));
+  return async () => leaderFirst(members, cluster.initialMembers.indexOf(await cluster.leader()));
 }
 
 async function startJetStream(cleanUp: AsyncDisposableStack, sync: "always" | "default"): Promise<Members> {

@@ -303,7 +303,7 @@ export class Accidents {
   /** `etcdutl snapshot restore` on these initial members, or `quorate restore` for raft-nodes. It needs a majority of them. */
   #restore(machines: readonly Machine[]): void {
     const { world } = this;
-    const members = world.membersOf(world.founders);
+    const members = world.membersOf(world.initialMembers);
     const restored = members.flatMap((member) => {
       const machine = machines.find(({ name, url }) => name === member.name && url === member.peerUrls[0]);
       return machine === undefined ? [] : [{ member, machine }];

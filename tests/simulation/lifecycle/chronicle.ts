@@ -105,7 +105,7 @@ export class Chronicle {
   }
 
   /** Returns what each initial member of this cluster creates. */
-  foundingOf({ clusterId, mark }: ClusterIdentity, { founders }: Flags): Pick<Data, "origin" | "log"> {
+  bootstrapData({ clusterId, mark }: ClusterIdentity, { initialMembers }: Flags): Pick<Data, "origin" | "log"> {
     const key = `${clusterId} ${mark}`;
     const bootstrap = this.#bootstraps.get(key) ?? {
       origin: this.newOrigin("founded"),
@@ -113,7 +113,7 @@ export class Chronicle {
       log: [
         firstEntry(
           clusterId,
-          this.membersOf(founders),
+          this.membersOf(initialMembers),
           undefined,
           this.hasWitness && !this.hasSites ? 9 : undefined,
         ),
@@ -130,8 +130,8 @@ export class Chronicle {
       : `${this.isSeparateNode ? "nats" : "http"}://${name}`;
   }
 
-  membersOf(founders: Flags["founders"]) {
-    return founders.map(({ id, name }) => ({
+  membersOf(initialMembers: Flags["initialMembers"]) {
+    return initialMembers.map(({ id, name }) => ({
       id: id as MemberId,
       name,
       peerUrls: [this.urlOf(name)],

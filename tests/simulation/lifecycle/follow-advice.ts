@@ -41,12 +41,12 @@ interface OperatorAction {
 export async function followAdvice(world: World): Promise<void> {
   const actions: OperatorAction[] = [];
   // An added machine that is lost for good takes one command, which removes it.
-  const lost = world.lostNames.filter((name) => !world.founders.some((initialMember) => initialMember.name === name)).length;
+  const lost = world.lostNames.filter((name) => !world.initialMembers.some((initialMember) => initialMember.name === name)).length;
   // So does a lost initial member. The bound allows three for each initial member already, but an added machine in its place may need all of those.
-  const remainingInitialMembers = world.founders.filter(({ name }) => world.machines.some((machine) => machine.name === name)).length;
-  const replaced = Math.min(world.founders.length, world.machines.length) - remainingInitialMembers;
+  const remainingInitialMembers = world.initialMembers.filter(({ name }) => world.machines.some((machine) => machine.name === name)).length;
+  const replaced = Math.min(world.initialMembers.length, world.machines.length) - remainingInitialMembers;
   const commandsMax =
-    COMMANDS_PER_MEMBER * Math.max(world.machines.length, world.founders.length) + lost + replaced;
+    COMMANDS_PER_MEMBER * Math.max(world.machines.length, world.initialMembers.length) + lost + replaced;
   for (;;) {
     await settle(world);
     // A supervisor starts a process again that has ended, and its refusal may be out of date.

@@ -72,7 +72,7 @@ function restore(world: World, machines: readonly Machine[], revision: number): 
   const clusterId = world.givesIds ? FLAGS_CLUSTER_ID : 2n * world.nextId();
   const source = { clusterId: 1n, index: 1, revision };
   const lineage = { clusterId, mark: revision, ancestors: [], restoredIndex: 1, origin: source };
-  const founding = { origin: world.newOrigin("restored"), log: [firstEntry(clusterId, members)] };
+  const bootstrap = { origin: world.newOrigin("restored"), log: [firstEntry(clusterId, members)] };
   for (const machine of machines) {
     const { id: memberId, name } = members.find((member) => member.name === machine.name)!;
     const peers = members.flatMap(({ id, peerUrls }) => (id === memberId ? [] : peerUrls));
@@ -87,10 +87,10 @@ function restore(world: World, machines: readonly Machine[], revision: number): 
     } as const;
     machine.disk = {
       record: { ...ACTIVE_RECORD, lineage, ...(!world.isSeparateNode && { identity }) },
-      data: { memberId, clusterId, ...founding, term: 1, commit: 1, starts: 0 },
+      data: { memberId, clusterId, ...bootstrap, term: 1, commit: 1, starts: 0 },
     };
   }
-  return founding.origin;
+  return bootstrap.origin;
 }
 
 async function addJoiner(world: World): Promise<Machine> {
@@ -113,9 +113,9 @@ describe("empty initial members", () => {
     inWorlds(
       (world) => world.autoHeal && !world.isSeparateNode,
       async (world) => {
-        const founders = [...world.machines];
+        const initialMembers = [...world.machines];
         const joiner = await addJoiner(world);
-        wipe(founders);
+        wipe(initialMembers);
         joiner.end();
         expect(recover(joiner)).toBeUndefined();
         joiner.start();
@@ -162,7 +162,7 @@ describe("empty initial members", () => {
 
   it("wait for a target that one of them can't read, which delays no member of a cluster that runs", () =>
     inWorlds(
-      (world) => world.autoHeal && world.founders.length >= 3,
+      (world) => world.autoHeal && world.initialMembers.length >= 3,
       async (world) => {
         const blind = randomPick(world.prng, world.machines);
         const { target } = blind;
@@ -195,14 +195,14 @@ describe("a restore", () => {
         const { name } = restore(world, [restored], 5);
         await startInAnyOrder(world);
         // A supervisor starts a member again whose `--join` got no response in time.
-        if (world.machines.length > world.founders.length) await startAll(world);
+        if (world.machines.length > world.initialMembers.length) await startAll(world);
         expect(new Set(served(world))).toEqual(new Set([name]));
       },
     ));
 
   it("to different points fails doctor everywhere, until the operator has chosen one", () =>
     inWorlds(
-      (world) => world.founders.length >= 3,
+      (world) => world.initialMembers.length >= 3,
       async (world) => {
         const [chosen, ...others] = world.machines as [Machine, ...Machine[]];
         wipe(world.machines);
@@ -232,7 +232,7 @@ describe("a restore", () => {
 
   it("to different points gets no majority from an empty member", () =>
     inWorlds(
-      (world) => world.founders.length === 3,
+      (world) => world.initialMembers.length === 3,
       async (world) => {
         const [first, other, empty] = world.machines as [Machine, Machine, Machine];
         wipe(world.machines);

@@ -12,7 +12,7 @@ import {
   review,
   watchedUrls,
   type QueryResponses,
-  type AskedFounder,
+  type QueriedInitialMember,
   type CopyStatus,
   type Flags,
   type OtherCluster,
@@ -193,7 +193,7 @@ export class Machine {
           callers: this.callers(),
           sideReports: this.sideReports(),
         }),
-        ...(!node.leader && { founders: this.askFounders(voters) }),
+        ...(!node.leader && { initialMembers: this.queryInitialMembers(voters) }),
       },
     });
     const { changes = [], restarts, refusal, meetsOtherBrokers, calls = [] } = this.lastReview;
@@ -244,15 +244,15 @@ export class Machine {
     });
   }
 
-  askFounders(founders: readonly Pick<AskedFounder, "id" | "name">[]): AskedFounder[] {
+  queryInitialMembers(initialMembers: readonly Pick<QueriedInitialMember, "id" | "name">[]): QueriedInitialMember[] {
     const linked = this.world.network.linked(this);
-    return founders.map(({ id, name }) => {
-      const other = linked.find(({ node, host }) => (node?.id ?? host!.founderId) === id);
+    return initialMembers.map(({ id, name }) => {
+      const other = linked.find(({ node, host }) => (node?.id ?? host!.initialMemberId) === id);
       return { id, name, response: other && other.#initialMemberResponse() };
     });
   }
 
-  #initialMemberResponse(): AskedFounder["response"] {
+  #initialMemberResponse(): QueriedInitialMember["response"] {
     const { record } = this.disk;
     return this.node === undefined
       ? initialMemberResponse(record, this.flags, this.host!)
@@ -289,7 +289,7 @@ export class Machine {
     else data = disk.data!;
     if (dataAction === "create") checkFirstStart(this, memberId, lineage);
     if (dataAction === "create" && identity.origin === "founder")
-      Object.assign(data, { ...world.foundingOf(lineage, this.flags), commit: 1, term: 1 });
+      Object.assign(data, { ...world.bootstrapData(lineage, this.flags), commit: 1, term: 1 });
     if (data.origin !== undefined) data.origin.identity ??= lineage;
     data.starts += 1;
     const formerId = disk.data?.clusterId;

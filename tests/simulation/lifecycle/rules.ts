@@ -6,8 +6,8 @@ import type { Node, Place } from "./node";
 import { check } from "./violation";
 
 /** Checks that no empty cluster is bootstrapped beside a known one. */
-export function checkFounding(founder: Place, { agreement }: MemberRecord, seenMachines: readonly Place[]): void {
-  const { world, flags, name } = founder;
+export function checkBootstrap(initialMember: Place, { agreement }: MemberRecord, seenMachines: readonly Place[]): void {
+  const { world, flags, name } = initialMember;
   const isFollowing = world.machines.some(({ disk }) => disk.record.agreement === agreement);
   if (agreement === undefined || isFollowing) return;
   // A clone has the name of an initial member that says it is empty.
@@ -15,8 +15,8 @@ export function checkFounding(founder: Place, { agreement }: MemberRecord, seenM
     candidate.disk.data !== undefined && !world.machines.some((other) => other !== candidate && other.name === candidate.name);
   const existingMember =
     [
-      ...world.network.callersOf(founder),
-      ...flags.givenPeers.flatMap((url) => world.network.reach(founder, url) ?? []),
+      ...world.network.callersOf(initialMember),
+      ...flags.givenPeers.flatMap((url) => world.network.reach(initialMember, url) ?? []),
     ].find(({ node, flags: { cluster } }) => node !== undefined && cluster === flags.cluster) ??
     seenMachines.find(hasOnlyCopy);
   check(existingMember === undefined, () => `${name} begins an empty cluster beside ${existingMember!.name}`);

@@ -35,7 +35,7 @@ import { appliedOf, endOf, lastOf, storeRecord } from "./data";
 import { CLUSTER } from "./flags";
 import { lacksEntry, type Node, type Place } from "./node";
 import { checkRecordFiles } from "./record-files";
-import { checkFirstStart, checkFounding, checkGivingWay, checkQuarantine } from "./rules";
+import { checkFirstStart, checkBootstrap, checkGivingWay, checkQuarantine } from "./rules";
 import { continueData } from "./continue-data";
 import { check } from "./violation";
 
@@ -46,7 +46,7 @@ export interface HostMachine extends Place {
   readonly initialBackup: QueryResponses["initialBackup"];
   greetings(urls: readonly string[]): QueryResponses["greetings"];
   callers(): QueryResponses["callers"];
-  askFounders(founders: Flags["founders"]): QueryResponses["founders"];
+  queryInitialMembers(initialMembers: Flags["initialMembers"]): QueryResponses["initialMembers"];
 }
 
 /** Ends `runLifecycle` in the middle, as a kill does. */
@@ -62,7 +62,7 @@ export class StartHost implements LifecycleHost {
   /** When the process connected its broker. A broker that was connected in this tick has no incoming connections yet. */
   connectedAt: number | undefined;
   /** The id of the initial member as which this process responds, once it has queried the others. */
-  founderId: bigint | undefined;
+  initialMemberId: bigint | undefined;
   /** It listens for calls at its peer URL, although it has no broker yet. */
   isListening = false;
   /** The process is killed after this many more changes. */
@@ -92,7 +92,7 @@ export class StartHost implements LifecycleHost {
   flags(): Flags {
     const { flags, world } = this.machine;
     // Nobody can call before the first cluster. Without that wait, more of the accidents meet a cluster that runs.
-    return world.origins.length === 0 && flags.founders.length > 1 ? { ...flags, callWaitMs: 0 } : flags;
+    return world.origins.length === 0 && flags.initialMembers.length > 1 ? { ...flags, callWaitMs: 0 } : flags;
   }
 
   readDirectory(): DiskState {
@@ -149,7 +149,7 @@ export class StartHost implements LifecycleHost {
     const isFollowing =
       storedOrderOf(record)?.isSource === false && disk.record.recovery.state !== "applying";
     if (isRetiring || isFollowing) checkGivingWay(this.machine, record);
-    if (record.agreement !== disk.record.agreement) checkFounding(this.machine, record, [...this.met]);
+    if (record.agreement !== disk.record.agreement) checkBootstrap(this.machine, record, [...this.met]);
     storeRecord(disk, record, formerId);
     await this.#afterChange("writes", record);
   }
@@ -251,7 +251,7 @@ export class StartHost implements LifecycleHost {
     const { name, cluster, givenPeers: peers } = flags;
     const { record } = disk;
     check(disk.data === undefined, () => `${name} restores a backup over its data`);
-    const memberId = flags.founders.find((founder) => founder.name === name)!.id as MemberId;
+    const memberId = flags.initialMembers.find((initialMember) => initialMember.name === name)!.id as MemberId;
     const clusterId = record.agreement!.clusterId << 8n;
     const lineage = { clusterId, mark: 1, ancestors: [] };
     checkFirstStart(this.machine, memberId, lineage);
@@ -259,7 +259,7 @@ export class StartHost implements LifecycleHost {
     await this.#afterChange("makes room for the backup");
     const identity = { name, memberId, clusterId, cluster, peers, origin: "founder", hasRun: true } as const;
     disk.record = markActive({ ...record, identity, lineage });
-    disk.data = { memberId, clusterId, ...world.foundingOf(lineage, flags), commit: 1, term: 1, starts: 0 };
+    disk.data = { memberId, clusterId, ...world.bootstrapData(lineage, flags), commit: 1, term: 1, starts: 0 };
     await this.#afterChange("restores the initial backup");
   }
 
@@ -276,9 +276,9 @@ export class StartHost implements LifecycleHost {
       case "callers":
         return { callers: machine.callers(), sideReports: machine.sideReports() };
       case "founders":
-        this.founderId = question.self;
+        this.initialMemberId = question.self;
         return {
-          founders: machine.askFounders(machine.flags.founders.filter(({ id }) => id !== question.self)),
+          initialMembers: machine.queryInitialMembers(machine.flags.initialMembers.filter(({ id }) => id !== question.self)),
         };
       case "notices":
         for (const node of machine.linkedNodes()) this.met.add(node.machine);
@@ -361,7 +361,7 @@ export class StartHost implements LifecycleHost {
 
   #disconnect(): void {
     this.network = undefined;
-    this.founderId = undefined;
+    this.initialMemberId = undefined;
     this.isListening = false;
     this.#disk = this.machine.disk;
   }

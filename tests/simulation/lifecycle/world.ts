@@ -17,7 +17,7 @@ export class World extends Chronicle {
   machines: Machine[] = [];
   readonly lostNames: string[] = [];
   readonly network: Network<Machine> = new Network(() => this.machines);
-  readonly founders: Flags["founders"];
+  readonly initialMembers: Flags["initialMembers"];
   readonly autoHeal: boolean;
   readonly hasInitialBackup: boolean;
   readonly gateways: Gateways;
@@ -31,9 +31,9 @@ export class World extends Chronicle {
     this.autoHeal = randomChance(this.prng, 0.7);
     this.hasInitialBackup = !this.givesIds && args[0] % 5 === 0;
     const count = randomPick(this.prng, this.hasWitness ? [1, 2, 2, 2, 2, 3, 4, 4] : [1, 1, 3, 3, 3, 5]);
-    this.founders = Array.from({ length: count }, (_, index) => ({ id: BigInt(index + 1), name: `m${index + 1}` }));
-    const givenPeers = this.founders.map(({ name }) => this.urlOf(name));
-    for (const { id } of this.founders)
+    this.initialMembers = Array.from({ length: count }, (_, index) => ({ id: BigInt(index + 1), name: `m${index + 1}` }));
+    const givenPeers = this.initialMembers.map(({ name }) => this.urlOf(name));
+    for (const { id } of this.initialMembers)
       this.addMachine(this.givesIds ? nodeFlags(id) : { givenPeers }).start();
     this.gateways = new Gateways(this);
   }
@@ -50,14 +50,14 @@ export class World extends Chronicle {
   addMachine(flags: Partial<Flags>, address?: string): Machine {
     const name = `m${(this.#machineCount += 1)}`;
     const url = address ?? this.urlOf(name);
-    const { founders, autoHeal, hasInitialBackup } = this;
+    const { initialMembers, autoHeal, hasInitialBackup } = this;
     const machine = new Machine(this, url, {
-      ...{ name, cluster: CLUSTER, givenCluster: undefined, givenIds: undefined, founders, without: [] },
+      ...{ name, cluster: CLUSTER, givenCluster: undefined, givenIds: undefined, initialMembers, without: [] },
       ...{ whenEmpty: "found", mustJoin: false, requestedRole: "return", autoHeal, forceNewCluster: false },
       ...{
         hasInitialBackup,
         hasOwnBroker: true,
-        callWaitMs: founders.length === 1 ? 3500 : 1500,
+        callWaitMs: initialMembers.length === 1 ? 3500 : 1500,
         joinWaitMs: 10_000,
       },
       clusterIdOf: (directories) => 2n * BigInt(lineageMarkOf(directories)),

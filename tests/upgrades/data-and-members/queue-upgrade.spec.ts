@@ -15,14 +15,14 @@ describe("a queue with workers of the last release and of this build", () => {
 
   release.scenario("finishes each job once while its members are killed and upgraded", async () => {
     await using cluster = await MemberCluster.plan({ members: 3, program: release.program });
-    cluster.startFounders();
+    cluster.startInitialMembers();
     const firstLeader = await cluster.leader();
     // Node's own loader, because that of jest would transform the library.
     const library = join(release.workspace, "libs/client/dist/package/index.js");
     const released = process.getBuiltinModule("module").createRequire(library)(library) as {
       readonly QuorateClient: typeof QuorateClient;
     };
-    const servers = cluster.founders.map((name) => cluster.planOf(name).natsUrl);
+    const servers = cluster.initialMembers.map((name) => cluster.planOf(name).natsUrl);
     const connect = (build: typeof QuorateClient): Promise<QuorateClient> =>
       build.connect({ servers, cluster: cluster.name });
     const builds = [released.QuorateClient, released.QuorateClient, QuorateClient, QuorateClient];
@@ -45,7 +45,7 @@ describe("a queue with workers of the last release and of this build", () => {
 
     await untilAllWork();
     // First a new gateway has an old leader. The last kill ends a leader that has made offers.
-    for (const name of cluster.founders) if (name !== firstLeader) await restart(name);
+    for (const name of cluster.initialMembers) if (name !== firstLeader) await restart(name);
     await restart(firstLeader);
     await restart(await cluster.leader());
     await load.stop(patience.withinMs);

@@ -22,10 +22,10 @@ export async function writeRecoveredMember(build: string, kept: string): Promise
   await using cleanUp = new AsyncDisposableStack();
   const { address, dataDir } = cluster.planOf("m1");
   const client = cleanUp.adopt(new EtcdClient({ address }), (opened) => opened.close());
-  cluster.startFounders();
+  cluster.startInitialMembers();
   await cluster.leader();
   await addUsers(address);
-  for (const name of cluster.founders) await cluster.kill(name);
+  for (const name of cluster.initialMembers) await cluster.kill(name);
   await succeed(nodeExecutable, [program, "recover", "--yes", "--data-dir", dataDir]);
   cluster.start("m1");
   await untilWritable(address, WAIT.withinMs);

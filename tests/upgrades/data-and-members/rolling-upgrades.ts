@@ -106,7 +106,7 @@ export function declareRollingUpgrades(release: ReleasedBuild): void {
     const { flags, dataDir } = members.planOf("m3");
     stallSyncs(dataDir, { part: "member/raft" });
     members.replan("m3", { flags, environment: diskFaultsEnvironment(dirname(dataDir)) });
-    members.startFounders();
+    members.startInitialMembers();
     for (const name of ["m1", "m2"]) await operator.write(name);
     await members.kill("m3");
 

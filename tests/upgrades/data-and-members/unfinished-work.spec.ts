@@ -147,7 +147,7 @@ describe.each([
   whereEtcdIsInstalled("in a folder of etcd", () => {
     /** Runs etcd with users and a key. */
     async function runEtcd({ members, operator }: SecuredMembers, etcd: EtcdMembers): Promise<string> {
-      etcd.start(members.founders[0]!);
+      etcd.start(members.initialMembers[0]!);
       await operator.write("m1");
       await operator.enableUsers("m1");
       return (await operator.untilListed("m1")).clusterId;

@@ -1,7 +1,7 @@
 import { IDENTITY } from "../../testing/starting-member";
-import type { AskedFounder, InitialMemberResponse } from "../facts";
+import type { QueriedInitialMember, InitialMemberResponse } from "../facts";
 import { NO_RECORD } from "../record";
-import { decideFounding, initialMemberResponse, type FoundingDecision } from "./agreement";
+import { decideBootstrap, initialMemberResponse, type BootstrapDecision } from "./agreement";
 
 const [A, B, C] = [1n, 2n, 3n];
 const NAMES = new Map([
@@ -30,12 +30,12 @@ function begun(known: Readonly<Record<string, string>> | undefined, revision = 6
 function decide(
   responses: Readonly<Record<string, InitialMemberResponse | undefined>>,
   { self = A, without = [] as readonly bigint[] } = {},
-): FoundingDecision {
-  const others: AskedFounder[] = [...NAMES]
+): BootstrapDecision {
+  const others: QueriedInitialMember[] = [...NAMES]
     .filter(([id]) => id !== self)
     .map(([id, name]) => ({ id, name, response: responses[name] }));
   const clusterIdOf = (directories?: ReadonlyMap<bigint, string>): bigint => BigInt(directories?.size ?? 0);
-  return decideFounding({ self, directoryId: `${NAMES.get(self)}1`, without, others, clusterIdOf });
+  return decideBootstrap({ self, directoryId: `${NAMES.get(self)}1`, without, others, clusterIdOf });
 }
 
 describe("an initial member with an empty disk", () => {

@@ -16,24 +16,24 @@
  * The initial member with the lowest member id makes the agreement, and the others copy it. So all of them give the cluster the same id.
  */
 import { isMajority } from "@quorate/quorum";
-import type { AskedFounder, Flags, InitialMemberResponse } from "../facts";
+import type { QueriedInitialMember, Flags, InitialMemberResponse } from "../facts";
 import type { ClusterHasRun } from "../join";
 import type { Agreement, MemberRecord } from "../record";
 import { checkTarget, type BackupFindings } from "./backup-target";
 
 /** The input of {@link decideBootstrap}: this initial member, and the responses of the other ones. */
-export interface FoundingSituation {
+export interface BootstrapInput {
   readonly self: bigint;
   /** The id of this initial member's data directory, which is empty. */
   readonly directoryId: string;
   /** The ids of the initial members in `--initial-cluster-without`. The bootstrap may go ahead although they don't respond. */
   readonly without: readonly bigint[];
   readonly hasInitialBackup?: boolean | undefined;
-  readonly others: readonly AskedFounder[];
+  readonly others: readonly QueriedInitialMember[];
   readonly clusterIdOf: (directories: ReadonlyMap<bigint, string>) => bigint;
 }
 
-export type FoundingDecision =
+export type BootstrapDecision =
   /** `isNew` is true if no initial member has begun yet, so this one makes the agreement. */
   | { readonly kind: "begin"; readonly agreement: Agreement; readonly isNew: boolean }
   /** `missing` names the initial members that have not responded. It is empty while another initial member is about to begin. */
@@ -41,7 +41,7 @@ export type FoundingDecision =
   | ({ readonly kind: "has-run" } & ClusterHasRun);
 
 /** Decides whether an initial member with an empty disk may begin. It may if the cluster began with this disk, or if every initial member is empty. */
-export function decideFounding(input: FoundingSituation): FoundingDecision {
+export function decideBootstrap(input: BootstrapInput): BootstrapDecision {
   const { self, directoryId, others, clusterIdOf: deriveClusterId } = input;
   const startedMembers = others.flatMap(({ name, response }) => (response?.kind === "begun" ? [{ name, ...response }] : []));
   const agreedDirectoryIds = startedMembers.map(({ agreement }) => agreement?.directories.get(self));
@@ -61,10 +61,10 @@ export function decideFounding(input: FoundingSituation): FoundingDecision {
     : unresponsive;
   if (missing.length > 0) return { kind: "wait", missing: missing.map(({ name }) => name) };
 
-  const directories = new Map(present.map((founder) => [founder.id, founder.directoryId]));
+  const directories = new Map(present.map((initialMember) => [initialMember.id, initialMember.directoryId]));
   const eligibleIds = present.map(({ id }) => id).filter((id) => !excluded.has(id));
   if (eligibleIds.some((id) => id < self) || !eligibleIds.includes(self)) return { kind: "wait", missing: [] };
-  const hasInitialBackup = present.some((founder) => founder.hasInitialBackup) || undefined;
+  const hasInitialBackup = present.some((initialMember) => initialMember.hasInitialBackup) || undefined;
   return {
     kind: "begin",
     agreement: { clusterId: deriveClusterId(directories), directories, hasInitialBackup },
@@ -91,6 +91,6 @@ export function initialMemberResponse(
     : { kind: "begun", agreement, copy: undefined };
 }
 
-function asEmptyMember({ id, response }: AskedFounder) {
+function asEmptyMember({ id, response }: QueriedInitialMember) {
   return response?.kind === "empty" ? [{ id, ...response }] : [];
 }

@@ -1,5 +1,5 @@
 import { lineageMarkOf } from "@quorate/lineage";
-import { peerResponses, begunWith, EMPTY_RESPONSE, FOUNDERS, founderStep } from "../../testing/empty-founder";
+import { peerResponses, begunWith, EMPTY_RESPONSE, INITIAL_MEMBERS, initialMemberStep } from "../../testing/empty-founder";
 import {
   advised,
   AGREEMENT,
@@ -32,19 +32,19 @@ describe("the only initial member", () => {
 
 describe("an empty initial member", () => {
   it("gives its directory an id, asks the others, agrees with them, and stores who it is", () => {
-    expect(next({ founders: FOUNDERS }, UNUSED)).toEqual({
+    expect(next({ initialMembers: INITIAL_MEMBERS }, UNUSED)).toEqual({
       kind: "write",
       record: { ...NO_RECORD, directoryId: "new" },
     });
-    expect(founderStep({ founders: undefined })).toEqual(asks("founders", { self: 1n }));
-    expect(founderStep({ ...peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), notices: undefined })).toEqual(
+    expect(initialMemberStep({ founders: undefined })).toEqual(asks("founders", { self: 1n }));
+    expect(initialMemberStep({ ...peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), notices: undefined })).toEqual(
       asks("notices"),
     );
-    expect(founderStep(peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE))).toHaveProperty("record.lineage", {
+    expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE))).toHaveProperty("record.lineage", {
       clusterId: 8n,
       ancestors: [],
     });
-    expect(next({ founders: FOUNDERS }, emptyWith({ agreement: AGREEMENT }))).toHaveProperty(
+    expect(next({ initialMembers: INITIAL_MEMBERS }, emptyWith({ agreement: AGREEMENT }))).toHaveProperty(
       "record.identity",
       {
         ...IDENTITY,
@@ -62,7 +62,7 @@ describe("an empty initial member", () => {
   });
 
   it("follows an agreement that names its directory, although the cluster runs", () => {
-    expect(founderStep({ ...peerResponses(begunWith("d"), undefined), notices: [LEADER] })).toHaveProperty(
+    expect(initialMemberStep({ ...peerResponses(begunWith("d"), undefined), notices: [LEADER] })).toHaveProperty(
       "record.agreement",
       AGREEMENT,
     );
@@ -80,10 +80,10 @@ describe("an empty initial member", () => {
   it("listens for calls since its broker runs, before it says that it is empty, unless it hears its cluster", () => {
     const patient = { callWaitMs: 1500 };
     const after = (connectedMs: number, heard: object) =>
-      founderStep(heard, patient, { connectedMs, elapsedMs: 9000 });
-    expect(after(1499, { founders: undefined })).toEqual({ kind: "wait" });
+      initialMemberStep(heard, patient, { connectedMs, elapsedMs: 9000 });
+    expect(after(1499, { initialMembers: undefined })).toEqual({ kind: "wait" });
     expect(after(1500, peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE))).toHaveProperty("kind", "write");
-    expect(after(0, { founders: undefined, notices: [LEADER] })).toEqual(asks("founders", { self: 1n }));
+    expect(after(0, { initialMembers: undefined, notices: [LEADER] })).toEqual(asks("founders", { self: 1n }));
     const network = { cluster: "c", brokerCluster: "c~9", ancestors: [], peers: [] };
     expect(advised(patient, EMPTY, {}, { network })).toMatchObject({
       reason: { kind: "cluster-has-run" },
@@ -94,32 +94,32 @@ describe("an empty initial member", () => {
   it("names the initial members that are missing, and waits in silence for the one that decides", () => {
     const reason = { kind: "founders-missing", names: ["m3"], mayLeaveOut: true };
     const remedy = { kind: "start-founders", members: ["m3"], mayLeaveOut: true };
-    expect(founderStep(peerResponses(EMPTY_RESPONSE, undefined))).toMatchObject({
+    expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, undefined))).toMatchObject({
       kind: "wait",
       reason,
       remedy,
       isUsual: true,
     });
-    expect(founderStep(peerResponses(EMPTY_RESPONSE, undefined), RAFT_NODE)).toMatchObject({
+    expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, undefined), RAFT_NODE)).toMatchObject({
       reason: { mayLeaveOut: false },
       remedy: { mayLeaveOut: false },
     });
-    expect(founderStep({ ...peerResponses(EMPTY_RESPONSE, undefined), notices: [LEADER] })).toMatchObject({
+    expect(initialMemberStep({ ...peerResponses(EMPTY_RESPONSE, undefined), notices: [LEADER] })).toMatchObject({
       reason: { kind: "cluster-has-run" },
       ...says(/it has run/),
     });
     const first = { founders: [{ id: 0n, name: "m0", response: EMPTY_RESPONSE }], notices: undefined };
-    expect(founderStep(first)).toEqual({ kind: "wait" });
+    expect(initialMemberStep(first)).toEqual({ kind: "wait" });
   });
 
   it("waits for a member that it has met with data, until that one is empty or given up", () => {
     const met = { met: ["m3"] };
-    expect(founderStep(peerResponses(EMPTY_RESPONSE, undefined), {}, met)).toMatchObject({
+    expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, undefined), {}, met)).toMatchObject({
       reason: { kind: "cluster-has-run", hasLostData: false, copies: [{ name: "m3" }] },
       ...says(/has none of its data. They are on m3$/),
     });
-    expect(founderStep(peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), {}, met)).toHaveProperty("kind", "write");
-    expect(founderStep(peerResponses(EMPTY_RESPONSE, undefined), { without: [3n] }, met)).toHaveProperty(
+    expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), {}, met)).toHaveProperty("kind", "write");
+    expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, undefined), { without: [3n] }, met)).toHaveProperty(
       "kind",
       "write",
     );
@@ -136,19 +136,19 @@ describe("an empty initial member with a backup target", () => {
   };
 
   it("looks there only when all initial members are empty", () => {
-    expect(founderStep(allEmpty, flags)).toEqual(asks("backups"));
-    expect(founderStep(peerResponses(EMPTY_RESPONSE, undefined), flags)).toHaveProperty(
+    expect(initialMemberStep(allEmpty, flags)).toEqual(asks("backups"));
+    expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, undefined), flags)).toHaveProperty(
       "reason.kind",
       "founders-missing",
     );
-    expect(founderStep({ ...allEmpty, notices: [LEADER] }, flags)).toHaveProperty(
+    expect(initialMemberStep({ ...allEmpty, notices: [LEADER] }, flags)).toHaveProperty(
       "reason.kind",
       "cluster-has-run",
     );
   });
 
   it("refuses beside backups, and names both ways on", () => {
-    expect(founderStep({ ...allEmpty, backups }, flags)).toMatchObject({
+    expect(initialMemberStep({ ...allEmpty, backups }, flags)).toMatchObject({
       code: "member-identity",
       ...says(
         /\/backups has backups of c, up to b7.*quorate restore.* --ignore-backups-until 1970-01-01T00:00:07Z\.$/,
@@ -162,7 +162,7 @@ describe("an empty initial member with a backup target", () => {
     [9000, "write"],
     [9001, "refuse"],
   ])("gives up only the past: with --ignore-backups-until %i the step is %s", (ignoreBackupsUntil, kind) => {
-    expect(founderStep({ ...allEmpty, backups }, { ...flags, ignoreBackupsUntil })).toHaveProperty(
+    expect(initialMemberStep({ ...allEmpty, backups }, { ...flags, ignoreBackupsUntil })).toHaveProperty(
       "kind",
       kind,
     );
@@ -171,11 +171,11 @@ describe("an empty initial member with a backup target", () => {
   it("judges --initial-backup before any initial member agrees", () => {
     const restoring = { hasInitialBackup: true };
     const old = { kind: "old-initial-backup", named: "b1", newest: "b7", last: backups.last };
-    expect(founderStep(allEmpty, restoring)).toEqual(asks("initialBackup"));
-    const refusal = founderStep({ ...allEmpty, initialBackup: old }, restoring);
+    expect(initialMemberStep(allEmpty, restoring)).toEqual(asks("initialBackup"));
+    const refusal = initialMemberStep({ ...allEmpty, initialBackup: old }, restoring);
     expect(refusal).toMatchObject({ kind: "refuse", ...says(/--initial-backup b7/) });
     expect(refusal).not.toHaveProperty("record.agreement");
-    expect(founderStep({ ...allEmpty, initialBackup: "allowed" }, restoring)).toHaveProperty(
+    expect(initialMemberStep({ ...allEmpty, initialBackup: "allowed" }, restoring)).toHaveProperty(
       "record.agreement.hasInitialBackup",
       true,
     );
@@ -183,12 +183,12 @@ describe("an empty initial member with a backup target", () => {
 
   it("doesn't speak of an empty cluster if --initial-backup is in another store", () => {
     expect(
-      founderStep({ ...allEmpty, backups, initialBackup: "allowed" }, { ...flags, hasInitialBackup: true }),
+      initialMemberStep({ ...allEmpty, backups, initialBackup: "allowed" }, { ...flags, hasInitialBackup: true }),
     ).toMatchObject(says(/^Cannot begin a cluster with --initial-backup.*names another store/));
   });
 
   it("waits until the others have looked at theirs", () => {
     const heard = peerResponses(EMPTY_RESPONSE, { ...EMPTY_RESPONSE, awaitsTarget: true });
-    expect(founderStep(heard)).toMatchObject({ reason: { kind: "targets-unchecked", names: ["m3"] } });
+    expect(initialMemberStep(heard)).toMatchObject({ reason: { kind: "targets-unchecked", names: ["m3"] } });
   });
 });

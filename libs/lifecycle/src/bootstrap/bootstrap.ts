@@ -1,10 +1,10 @@
 import { lineageMarkOf } from "@quorate/lineage";
-import type { AskedFounder, Facts, Notice } from "../facts";
-import { firstRun, joinAsLateFounder, type ClusterHasRun } from "../join";
-import { isAtFoundingBrokers } from "../observations";
+import type { QueriedInitialMember, Facts, Notice } from "../facts";
+import { firstRun, joinAsLateInitialMember, type ClusterHasRun } from "../join";
+import { isAtBootstrapBrokers } from "../observations";
 import type { Agreement } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";
-import { decideFounding, type FoundingDecision } from "./agreement";
+import { decideBootstrap, type BootstrapDecision } from "./agreement";
 import { checkTarget } from "./backup-target";
 
 /** Decides for an initial member with an empty directory. It begins a cluster only if every initial member is empty, and there is no sign of an earlier one. */
@@ -12,14 +12,14 @@ export function bootstrap(input: Facts): Step {
   const { flags, directory, heard: responses, drawn: randomIds } = input;
   const { record } = directory;
   const { directoryId, agreement } = record;
-  const self = flags.givenIds?.memberId ?? flags.founders.find(({ name }) => name === flags.name)!.id;
+  const self = flags.givenIds?.memberId ?? flags.initialMembers.find(({ name }) => name === flags.name)!.id;
   if (directoryId === undefined) return write({ ...record, directoryId: randomIds.directoryId });
   if (agreement !== undefined) return beginAsAgreed(input, self, agreement);
   const listenStep = awaitIncomingConnections(input);
   if (listenStep !== undefined) return listenStep;
-  if (responses.founders === undefined) return ask({ about: "founders", self });
+  if (responses.initialMembers === undefined) return ask({ about: "founders", self });
 
-  const decision = decideFounding({ ...flags, self, directoryId, others: responses.founders });
+  const decision = decideBootstrap({ ...flags, self, directoryId, others: responses.initialMembers });
   if (decision.kind === "begin" && !decision.isNew) return storeAgreement(input, decision.agreement);
   const missing = decision.kind === "wait" ? decision.missing : [];
   const backupStep = checkTarget(flags, responses);
@@ -28,19 +28,19 @@ export function bootstrap(input: Facts): Step {
   // The initial members that respond may all be empty, while replaced members and members that joined later have the data.
   if (responses.notices === undefined) return ask({ about: "notices" });
   // After a swap of volumes, an empty initial member responds under the id of a member that runs elsewhere. That hides the running member's response, which may be the only one that knows of a lost disk.
-  const { founders, notices } = responses;
-  const isResponseHidden = founders.some(
+  const { initialMembers, notices } = responses;
+  const isResponseHidden = initialMembers.some(
     ({ id, response }) => response?.kind === "empty" && notices.some(({ sender }) => sender === id),
   );
-  const earlierRun = findEarlierRun(input, self, decision, responses.founders, responses.notices);
-  if (earlierRun !== undefined) return joinAsLateFounder(input, self, { ...earlierRun, isResponseHidden });
+  const earlierRun = findEarlierRun(input, self, decision, responses.initialMembers, responses.notices);
+  if (earlierRun !== undefined) return joinAsLateInitialMember(input, self, { ...earlierRun, isResponseHidden });
   if (missing.length > 0)
     return wait({ kind: "founders-missing", names: missing, mayLeaveOut: flags.givenIds === undefined });
   // The backup target is checked last. A missing initial member may have been restored from those backups, and then needs this member.
   if (backupStep !== undefined) return backupStep;
   if (decision.kind !== "begin") return wait();
   // Each machine may have a backup target of its own, so every initial member must have checked its own.
-  const names = responses.founders.flatMap(({ name, response }) =>
+  const names = responses.initialMembers.flatMap(({ name, response }) =>
     response?.kind === "empty" && response.awaitsTarget === true ? name : [],
   );
   return names.length > 0 ? wait({ kind: "targets-unchecked", names }) : storeAgreement(input, decision.agreement);
@@ -49,7 +49,7 @@ export function bootstrap(input: Facts): Step {
 /** Waits for incoming connections before this member reports that it is empty. Members that joined later may have the data that all initial members have lost. The flags don't name them, so only their connection attempts reveal them. A broker dials once a second, and initial members that start together would agree sooner than that. */
 function awaitIncomingConnections(input: Facts): Step | undefined {
   const { flags, heard: responses, connectedMs } = input;
-  if (connectedMs >= flags.callWaitMs || !isAtFoundingBrokers(input)) return undefined;
+  if (connectedMs >= flags.callWaitMs || !isAtBootstrapBrokers(input)) return undefined;
   if (responses.notices === undefined) return ask({ about: "notices" });
   return responses.notices.length > 0 ? undefined : wait();
 }
@@ -58,8 +58,8 @@ function awaitIncomingConnections(input: Facts): Step | undefined {
 function findEarlierRun(
   input: Facts,
   self: bigint,
-  decision: FoundingDecision,
-  founders: readonly AskedFounder[],
+  decision: BootstrapDecision,
+  initialMembers: readonly QueriedInitialMember[],
   notices: readonly Notice[],
 ): ClusterHasRun | undefined {
   // No initial member is asked about its own id. After a swap of volumes, the member with this id may run on another machine.
@@ -67,12 +67,12 @@ function findEarlierRun(
   if (decision.kind === "has-run") return { ...decision, hasLostData: decision.hasLostData || runsElsewhere };
   // A member that was seen a while ago may only be restarting. It counts as having data, unless it reports that it is empty, or the operator has excluded it.
   const isEmptyOrExcluded = (member: string): boolean =>
-    founders.some(
+    initialMembers.some(
       ({ id, name, response }) =>
         name === member && (response?.kind === "empty" || input.flags.without.includes(id)),
     );
   const membersWithData = input.met.filter((name) => !isEmptyOrExcluded(name));
-  const hasClusterRun = notices.length > 0 || membersWithData.length > 0 || !isAtFoundingBrokers(input);
+  const hasClusterRun = notices.length > 0 || membersWithData.length > 0 || !isAtBootstrapBrokers(input);
   if (!hasClusterRun) return undefined;
   return { hasLostData: runsElsewhere, copies: membersWithData.map((name) => ({ name, copy: undefined })) };
 }

@@ -21,16 +21,16 @@ export function findCluster(input: Facts): Step | undefined {
   if (!flags.hasOwnBroker) {
     const mustFindCluster = flags.mustJoin && !hasAskedForId(membership);
     return (
-      connectTo(foundingNetwork(input), network) ?? (mustFindCluster ? awaitAtSharedBrokers(input) : undefined)
+      connectTo(bootstrapNetwork(input), network) ?? (mustFindCluster ? awaitAtSharedBrokers(input) : undefined)
     );
   }
-  if (agreement !== undefined) return connectTo(foundingNetwork(input), network);
+  if (agreement !== undefined) return connectTo(bootstrapNetwork(input), network);
   return searchPeers(withoutCancelledBrokers(input), addresses.rejoin);
 }
 
 /** Finds the brokers for a member whose data are retired because it must join another cluster. */
 export function findClusterToRejoin(input: Facts): Step | undefined {
-  if (!input.flags.hasOwnBroker) return connectTo(foundingNetwork(input), input.network);
+  if (!input.flags.hasOwnBroker) return connectTo(bootstrapNetwork(input), input.network);
   return searchPeers(withoutCancelledBrokers(input), input.directory.record.addresses.rejoin ?? []);
 }
 
@@ -54,17 +54,17 @@ function searchPeers(input: Facts, rejoinUrls: readonly string[] | undefined): S
   const { flags, directory, heard: responses, network } = input;
   const urls = [...(rejoinUrls ?? []), ...flags.givenPeers];
   const isRejoining = rejoinUrls !== undefined;
-  const isFounder = flags.whenEmpty === "found" && !flags.mustJoin && !isRejoining;
+  const isInitialMember = flags.whenEmpty === "found" && !flags.mustJoin && !isRejoining;
   if (network === undefined && (flags.mustJoin || isRejoining)) return findClusterToJoin(input, urls, isRejoining);
-  if (network === undefined && !isFounder && urls.length > 0) return findViaInitialCluster(input, urls);
+  if (network === undefined && !isInitialMember && urls.length > 0) return findViaInitialCluster(input, urls);
 
   if (responses.greetings === undefined) return ask({ about: "greetings", urls, purpose: "check" });
   if (responses.callers === undefined) return ask({ about: "callers" });
-  const current = network ?? foundingNetwork(input);
+  const current = network ?? bootstrapNetwork(input);
   const returnStep = leaveCancelledRecovery(input, current, urls);
   if (returnStep !== undefined) return returnStep;
   const greetings = greeted(responses.greetings);
-  const candidates = [...greetings, ...(isFounder ? responses.callers : [])].filter(
+  const candidates = [...greetings, ...(isInitialMember ? responses.callers : [])].filter(
     ({ cluster }) => cluster === current.cluster,
   );
   const [newest] = newestFirst(candidates);
@@ -73,12 +73,12 @@ function searchPeers(input: Facts, rejoinUrls: readonly string[] | undefined): S
     ({ brokerCluster, ancestors }) => ancestors.length > 0 && brokerCluster === newest.brokerCluster,
   );
   // From now on this initial member begins no cluster, even if the recovered one is down at its next start.
-  if (isFounder && recovered.length > 0)
+  if (isInitialMember && recovered.length > 0)
     return write(withAddresses(directory.record, { rejoin: recovered.map(({ url }) => url) }));
   const generationsAhead = generationOf(newest) - generationOf(current);
   if (generationsAhead > 0) return connectTo(toNetwork(newest, urls), network);
   // At older brokers, an initial member could begin an empty cluster, and a former member could join the cluster that was replaced.
-  const mayLeave = generationsAhead === 0 || (!isFounder && !isRejoining);
+  const mayLeave = generationsAhead === 0 || (!isInitialMember && !isRejoining);
   if (!mayLeave || candidates.some(({ brokerCluster }) => brokerCluster === current.brokerCluster))
     return connectTo(current, network);
   if (network !== undefined && responses.notices === undefined) return ask({ about: "notices" });
@@ -184,6 +184,6 @@ function toNetwork({ cluster, brokerCluster, ancestors = [] }: BrokerIdentity, p
 }
 
 /** Returns the brokers of the cluster that the flags would bootstrap. */
-function foundingNetwork({ flags: { cluster } }: Facts): Network {
+function bootstrapNetwork({ flags: { cluster } }: Facts): Network {
   return toNetwork({ cluster, brokerCluster: cluster }, []);
 }

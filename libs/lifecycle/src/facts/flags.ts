@@ -27,7 +27,7 @@ export interface Flags {
   /** What an empty directory means: "found" for an initial member that bootstraps, "added" for a member that an operator has added, or "lost" for lost data. */
   readonly whenEmpty: "found" | "added" | "lost";
   /** The members in `--initial-cluster`, with this one. */
-  readonly founders: readonly { readonly id: bigint; readonly name: string }[];
+  readonly initialMembers: readonly { readonly id: bigint; readonly name: string }[];
   /** The ids of the initial members in `--initial-cluster-without`. */
   readonly without: readonly bigint[];
   /** The peer URLs of other members that the flags name. */

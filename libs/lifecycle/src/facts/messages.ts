@@ -149,7 +149,7 @@ export type InitialMemberResponse =
     };
 
 /** An initial member and its response, which is `undefined` if it has not responded. */
-export interface AskedFounder {
+export interface QueriedInitialMember {
   readonly id: bigint;
   readonly name: string;
   readonly response: InitialMemberResponse | undefined;

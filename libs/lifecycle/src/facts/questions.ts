@@ -3,7 +3,7 @@ import type { MemberRole } from "@quorate/quorum";
 import type { Voter } from "../record";
 import type { AdmissionRequest, Verdict } from "./admission";
 import type { Corruption } from "./folder";
-import type { AskedFounder, BrokerName, Greeting, NoGreeting, Notice, SideReport } from "./messages";
+import type { QueriedInitialMember, BrokerName, Greeting, NoGreeting, Notice, SideReport } from "./messages";
 
 /** A query that a decision makes of its host. Each costs time, so it is made only when a decision needs the response. `about` names the field of {@link QueryResponses} that takes the response. */
 export type Question =
@@ -40,7 +40,7 @@ export interface QueryResponses {
   readonly callers: readonly BrokerName[];
   /** What members of other clusters have reported in those connection attempts. It arrives together with `callers`. */
   readonly sideReports: readonly SideReport[];
-  readonly founders: readonly AskedFounder[];
+  readonly initialMembers: readonly QueriedInitialMember[];
   /** The leader notices of all members that run on the same brokers, of whatever cluster. */
   readonly notices: readonly Notice[];
   /** The member list, as a majority confirms it. */

@@ -1,4 +1,4 @@
-import { peerResponses, begunWith, EMPTY_RESPONSE, founderStep } from "../../testing/empty-founder";
+import { peerResponses, begunWith, EMPTY_RESPONSE, initialMemberStep } from "../../testing/empty-founder";
 import {
   advised,
   asks,
@@ -22,13 +22,13 @@ describe("an empty initial member", () => {
   it("says where the data are while the cluster doesn't serve", () => {
     const copy = { revision: 5, lastIndex: 9 };
     expect(
-      founderStep({ ...peerResponses(begunWith("lost", copy), begunWith()), notices: [FOLLOWER] }),
+      initialMemberStep({ ...peerResponses(begunWith("lost", copy), begunWith()), notices: [FOLLOWER] }),
     ).toMatchObject({
       ...{ kind: "wait", remedy: { kind: "restore-majority" }, isUsual: true },
       reason: { kind: "cluster-has-run", hasLostData: true, copies: [{ name: "m2", copy }, { name: "m3" }] },
       ...says(/has lost its data. They are on m2 \(revision 5, raft index 9\), m3$/),
     });
-    expect(founderStep({ ...peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), notices: [FOLLOWER] })).toMatchObject({
+    expect(initialMemberStep({ ...peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), notices: [FOLLOWER] })).toMatchObject({
       reason: { kind: "cluster-has-run", hasLostData: false, copies: [] },
       ...says(/none of its data$/),
     });
@@ -36,8 +36,8 @@ describe("an empty initial member", () => {
 
   it("takes no listed id while an empty initial member responds in place of a running one", () => {
     const heard = { ...peerResponses(EMPTY_RESPONSE, begunWith()), members: list(listed(1n, "m1", false)) };
-    expect(founderStep({ ...heard, notices: [LEADER] })).toMatchObject({ kind: "wait" });
-    expect(founderStep({ ...heard, notices: [{ ...LEADER, sender: 3n, leader: 3n }] })).toMatchObject(joinsAs(1n));
+    expect(initialMemberStep({ ...heard, notices: [LEADER] })).toMatchObject({ kind: "wait" });
+    expect(initialMemberStep({ ...heard, notices: [{ ...LEADER, sender: 3n, leader: 3n }] })).toMatchObject(joinsAs(1n));
   });
 
   it.each<[string, string | undefined, object[], object]>([
@@ -63,7 +63,7 @@ describe("an empty initial member", () => {
     ],
   ])("beside a cluster that serves %s", (_, directory, members, expected) => {
     const heard = { ...peerResponses(begunWith(directory), undefined), members: list(...members) };
-    expect(founderStep(heard)).toMatchObject(expected);
+    expect(initialMemberStep(heard)).toMatchObject(expected);
   });
 
   it.each<[string, string | undefined, object, object]>([
@@ -74,20 +74,20 @@ describe("an empty initial member", () => {
     ["waits if another one is missing", undefined, listed(5n, "m5", false), { kind: "wait" }],
   ])("beside a cluster that needs one more voter %s", (_, directory, member, expected) => {
     const heard = peerResponses(begunWith(directory), undefined);
-    expect(founderStep({ ...heard, members: undefined })).toEqual(asks("members"));
-    expect(founderStep({ ...heard, reports: undefined })).toEqual(asks("reports"));
+    expect(initialMemberStep({ ...heard, members: undefined })).toEqual(asks("members"));
+    expect(initialMemberStep({ ...heard, reports: undefined })).toEqual(asks("reports"));
     expect(
-      founderStep({ ...heard, reports: [{ ...list(member), memberId: 2n, appliedIndex: 3 }] }),
+      initialMemberStep({ ...heard, reports: [{ ...list(member), memberId: 2n, appliedIndex: 3 }] }),
     ).toMatchObject(expected);
   });
 
   it("as a raft-node is replaced only once the cluster has a leader", () => {
     const lost = peerResponses(begunWith("lost"), begunWith("lost", { hasLeader: false }));
     const healing = { ...RAFT_NODE, autoHeal: true };
-    expect(founderStep({ ...lost, notices: [FOLLOWER] }, healing)).toHaveProperty("kind", "wait");
-    expect(founderStep({ ...lost, notices: [FOLLOWER, LEADER] }, healing)).toMatchObject(DRAWS_NEW_ID);
+    expect(initialMemberStep({ ...lost, notices: [FOLLOWER] }, healing)).toHaveProperty("kind", "wait");
+    expect(initialMemberStep({ ...lost, notices: [FOLLOWER, LEADER] }, healing)).toMatchObject(DRAWS_NEW_ID);
     const led = peerResponses(begunWith("lost"), begunWith("lost", { hasLeader: true }));
-    expect(founderStep(led, RAFT_NODE)).toMatchObject({
+    expect(initialMemberStep(led, RAFT_NODE)).toMatchObject({
       reason: { kind: "has-run-before", memberId: 1n },
       remedy: { id: "1" },
     });
@@ -96,8 +96,8 @@ describe("an empty initial member", () => {
 
 describe("an empty initial member that a recovered cluster has called", () => {
   it("asks again if the brokers have connected only after its question for the notices", () => {
-    const founders = [1n, 2n, 3n].map((id) => ({ id, name: `m${id}` }));
-    const flags = { name: "m2", cluster: "c", whenEmpty: "found", hasOwnBroker: true, founders };
+    const initialMembers = [1n, 2n, 3n].map((id) => ({ id, name: `m${id}` }));
+    const flags = { name: "m2", cluster: "c", whenEmpty: "found", hasOwnBroker: true, initialMembers };
     const brokers = { cluster: "c", brokerCluster: "c~9" };
     const facts = {
       flags: { ...flags, peerUrls: ["http://m2"], givenPeers: [], without: [] },
@@ -105,7 +105,7 @@ describe("an empty initial member that a recovered cluster has called", () => {
       network: { ...brokers, ancestors: [], peers: [] },
       met: [],
       heard: {
-        ...{ greetings: [], callers: [brokers], notices: [], founders: [founders[0], founders[2]] },
+        ...{ greetings: [], callers: [brokers], notices: [], initialMembers: [initialMembers[0], initialMembers[2]] },
         members: { clusterId: 9n, members: [{ id: 7n, peerUrls: ["http://m1"], clientUrls: [] }] },
       },
     };
@@ -115,8 +115,8 @@ describe("an empty initial member that a recovered cluster has called", () => {
 
 describe("a raft-node without data and ids", () => {
   it("waits for the response of an initial member that runs", () => {
-    const founders = [{ id: LEADER.sender, name: LEADER.name, response: undefined }];
-    expect(next(NODE_WITHOUT_IDS, EMPTY, { notices: [LEADER], founders, reports: undefined })).toMatchObject({
+    const initialMembers = [{ id: LEADER.sender, name: LEADER.name, response: undefined }];
+    expect(next(NODE_WITHOUT_IDS, EMPTY, { notices: [LEADER], founders: initialMembers, reports: undefined })).toMatchObject({
       kind: "wait",
     });
   });

@@ -14,7 +14,7 @@ export interface ClusterHasRun {
 }
 
 /** Decides for an empty initial member that finds its cluster running. */
-export function joinAsLateFounder(input: Facts, memberId: bigint, earlierRun: ClusterHasRun): Step {
+export function joinAsLateInitialMember(input: Facts, memberId: bigint, earlierRun: ClusterHasRun): Step {
   const { hasLostData, copies } = earlierRun;
   const step =
     (hasLostData ? undefined : takeRestoredPlace(input, memberId)) ??
@@ -29,12 +29,12 @@ function joinAsMember(input: Facts, memberId: bigint, { hasLostData, isResponseH
     (member) => !hasRun(member) && (member.id === memberId ? !hasLostData : hasOwnUrls(input, member)),
   );
   if (list === undefined || "kind" in list) return list;
-  const founder = list.members.find(({ id }) => id === memberId);
+  const initialMember = list.members.find(({ id }) => id === memberId);
   // The initial member may have been removed and added again, which gave it a new id.
-  const self = founder ?? list.members.find((member) => hasOwnUrls(input, member));
-  if (self === undefined || hasRun(self) || (founder !== undefined && hasLostData))
+  const self = initialMember ?? list.members.find((member) => hasOwnUrls(input, member));
+  if (self === undefined || hasRun(self) || (initialMember !== undefined && hasLostData))
     return healOrRefuse(input, self?.id);
-  if (founder !== undefined && isResponseHidden === true) return undefined;
+  if (initialMember !== undefined && isResponseHidden === true) return undefined;
   // This initial member has never run, but it starts as a joining member. If two empty members started as initial members, they could elect one of
   // themselves, although the third initial member has restored data.
   return firstRun(input, { memberId: self.id, clusterId: list.clusterId, origin: "joined" });
@@ -46,14 +46,14 @@ function joinAsRaftNode(
   memberId: bigint,
   { hasLostData, copies }: ClusterHasRun,
 ): Step | undefined {
-  const { notices = [], founders = [] } = input.heard;
+  const { notices = [], initialMembers = [] } = input.heard;
   const hasLeader =
     notices.some(({ leader }) => leader !== undefined) || copies.some(({ copy }) => copy?.hasLeader);
   if (!hasLeader) return undefined;
   if (hasLostData || input.flags.givenIds !== undefined) return healOrRefuse(input, memberId);
   // No agreement names this initial member, so it may have been left out, or removed and added again. But an initial member that runs and was slow to
   // answer may know that this directory is the agreed one.
-  const isResponseLate = founders.some(
+  const isResponseLate = initialMembers.some(
     ({ id, response }) => response === undefined && notices.some(({ sender }) => sender === id),
   );
   return isResponseLate ? undefined : findOwnId(input, memberId);

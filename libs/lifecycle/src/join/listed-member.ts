@@ -64,7 +64,7 @@ function joinById(input: Facts, { memberId, clusterId }: Pick<Identity, "memberI
 }
 
 /** Finds the id of a raft-node without `--member-id` in the member list: as an initial member, or by the peer URL of `member add`. */
-export function findOwnId(input: Facts, founderId?: bigint): Step {
+export function findOwnId(input: Facts, initialMemberId?: bigint): Step {
   const { flags, heard: responses } = input;
   const { notices, reports, past: runHistory } = responses;
   if (notices === undefined) return ask({ about: "notices" });
@@ -74,7 +74,7 @@ export function findOwnId(input: Facts, founderId?: bigint): Step {
     reports.filter(({ clusterId }) => notices.some((notice) => isOfCluster(notice, { clusterId }))),
   );
   const self =
-    list?.members.find(({ id }) => id === founderId) ??
+    list?.members.find(({ id }) => id === initialMemberId) ??
     list?.members.find((member) => hasOwnUrls(input, member));
   if (self !== undefined && runHistory === "has-founded") return healOrRefuse(input, self.id);
   // "unknown" would pass for a first start, but the members that list this one may only have been slow to answer.

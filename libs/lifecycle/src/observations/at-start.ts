@@ -65,7 +65,7 @@ export function isClusterFailedOver({ heard: { notices = [] } }: Facts): boolean
 }
 
 /** Whether this process is connected to the brokers of the cluster that its flags would bootstrap. Any other brokers show that the cluster has run. */
-export function isAtFoundingBrokers({ flags, network }: Facts): boolean {
+export function isAtBootstrapBrokers({ flags, network }: Facts): boolean {
   return network?.brokerCluster === flags.cluster;
 }
 

@@ -8,9 +8,9 @@ describe("a forced member", () => {
     [5, ["m2", "m3"], true],
     [5, ["m2", "m3", "m4"], false],
     [1, ["m2"], true],
-  ])("of %i initial members takes %p for a minority: %p", (founders, names, mayBeIdle) => {
+  ])("of %i initial members takes %p for a minority: %p", (initialMembers, names, mayBeIdle) => {
     const greetings = names.map((name) => greeting(name));
-    expect(reviewed({ heard: { greetings } }, founders).otherCluster).toMatchObject({ mayBeIdle });
+    expect(reviewed({ heard: { greetings } }, initialMembers).otherCluster).toMatchObject({ mayBeIdle });
   });
 
   it.each([

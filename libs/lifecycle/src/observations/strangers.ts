@@ -78,6 +78,6 @@ function classifyForeignCluster(
   // A recovered cluster that doesn't name this restored one is older than the restore.
   const precedesRestore = lineage.restoredIndex !== undefined && (running[0]?.ancestors.length ?? 0) > 0;
   const isLeftBehind = isFirstCluster || precedesRestore;
-  const mayHaveLeader = !isLeftBehind || isMajority(names.size, Math.max(3, flags.founders.length));
+  const mayHaveLeader = !isLeftBehind || isMajority(names.size, Math.max(3, flags.initialMembers.length));
   return { kind: "unrelated", where, mayHaveLeader };
 }

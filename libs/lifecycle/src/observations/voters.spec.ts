@@ -11,8 +11,8 @@ describe("an initial member that has restored the initial backup", () => {
     ["still restores it for one of its cluster", undefined, 0],
     ["has begun without it for one of another cluster", empty, 1],
   ])("takes an initial member that %s", (_, copy, others) => {
-    const founders = [{ id: 2n, name: "m2", response: { kind: "begun", agreement, copy } }] as const;
-    const facts = runningFactsOf({ heard: { founders }, record: { ...ACTIVE_RECORD, agreement } });
+    const initialMembers = [{ id: 2n, name: "m2", response: { kind: "begun", agreement, copy } }] as const;
+    const facts = runningFactsOf({ heard: { initialMembers }, record: { ...ACTIVE_RECORD, agreement } });
     expect(observeVoters(facts).inOtherCluster).toHaveLength(others);
   });
 });
@@ -29,13 +29,13 @@ describe("a member without a leader", () => {
   });
   const asked = (...responses: (object | undefined)[]) =>
     responses.map((response, at) => ({ id: 2n, name: `m${9 - at}`, response })) as NonNullable<
-      RunningFacts["heard"]["founders"]
+      RunningFacts["heard"]["initialMembers"]
     >;
 
   it("sorts the other voters by their responses", () => {
     const empty = { kind: "empty" };
     const starting = (agreement?: object) => ({ kind: "begun", agreement });
-    const founders = asked(
+    const initialMembers = asked(
       ...[
         begun(9n),
         begun(9n, agreed(9n, "a")),
@@ -46,7 +46,7 @@ describe("a member without a leader", () => {
       ...[empty, empty, undefined],
     );
     const facts = {
-      heard: { founders },
+      heard: { initialMembers },
       lineage: OWN_LINEAGE,
       record: { ...ACTIVE_RECORD, agreement: agreed(9n, "a") },
     };
@@ -55,7 +55,7 @@ describe("a member without a leader", () => {
       ...{ copies: named("m9", "m8", "m7"), inOtherCluster: named("m6", "m5") },
       ...{ empty: ["m3", "m4"], silent: ["m2"] },
     });
-    const joined = { ...facts, heard: { founders: founders.slice(0, 4) }, record: ACTIVE_RECORD };
+    const joined = { ...facts, heard: { initialMembers: initialMembers.slice(0, 4) }, record: ACTIVE_RECORD };
     expect(observeVoters(runningFactsOf(joined)).inOtherCluster).toEqual([]);
   });
 });

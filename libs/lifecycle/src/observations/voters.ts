@@ -13,14 +13,14 @@ export interface Voters {
 }
 
 export function observeVoters(input: RunningFacts): Voters {
-  const { founders = [] } = input.heard;
-  const started = founders.flatMap(({ id, name, response }) =>
+  const { initialMembers = [] } = input.heard;
+  const started = initialMembers.flatMap(({ id, name, response }) =>
     response?.kind === "begun"
       ? [{ name, copy: response.copy, isOther: isOfOtherCluster(id, response, input) }]
       : [],
   );
   const namesWithResponse = (kind: "empty" | undefined): string[] =>
-    founders.flatMap(({ name, response }) => (response?.kind === kind ? [name] : [])).sort();
+    initialMembers.flatMap(({ name, response }) => (response?.kind === kind ? [name] : [])).sort();
   return {
     copies: started.filter(({ isOther }) => !isOther),
     inOtherCluster: started.filter(({ isOther }) => isOther),

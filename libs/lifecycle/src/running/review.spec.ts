@@ -69,8 +69,8 @@ describe("a member without a leader", () => {
     const copy = { clusterId: 4n, revision: 1, lastIndex: 2, appliedIndex: 2, hasLeader: false };
     const begun = { kind: "begun", agreement: undefined, copy } as const;
     const after = (...responses: (InitialMemberResponse | undefined)[]) => {
-      const founders = responses.map((response, at) => ({ id: 2n, name: `m${9 - at}`, response }));
-      return reviewed({ heard: { founders } }, 3, false);
+      const initialMembers = responses.map((response, at) => ({ id: 2n, name: `m${9 - at}`, response }));
+      return reviewed({ heard: { initialMembers } }, 3, false);
     };
     expect(effectsOf(after(begun, undefined))).toEqual(NO_EFFECT);
     expect(withAdvice(after(begun, begun).refusal)).toMatchObject({
@@ -82,7 +82,7 @@ describe("a member without a leader", () => {
 
   it("runs as the source of a recovery, although the former voters, whom its state still lists, answer from the former cluster", () => {
     const own = { ...AFTER_FAILOVER, revision: 6, lastIndex: 12, appliedIndex: 10, hasLeader: false };
-    const founders = [2n, 3n, 4n].map((id) => ({
+    const initialMembers = [2n, 3n, 4n].map((id) => ({
       id,
       name: `m${id}`,
       response: { kind: "begun", agreement: undefined, copy: { ...own, ...LINEAGE } } as const,
@@ -97,7 +97,7 @@ describe("a member without a leader", () => {
           lineage: AFTER_FAILOVER,
           own,
           writes,
-          heard: { founders },
+          heard: { initialMembers },
         }),
       ),
     ).toEqual(NO_EFFECT);

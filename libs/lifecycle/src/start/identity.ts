@@ -26,7 +26,7 @@ export function adoptIdsOfData(input: Facts): Step | undefined {
   const owner = typeof log === "object" ? log : anchorIds;
   if (owner === undefined || isInRecord(owner, input)) return undefined;
   const { memberId, clusterId, cluster } = owner;
-  const origin = flags.founders.some(({ id }) => id === memberId) ? "founder" : "joined";
+  const origin = flags.initialMembers.some(({ id }) => id === memberId) ? "founder" : "joined";
   return write({
     ...record,
     identity: { name: flags.name, memberId, clusterId, cluster, origin, hasRun: true, peers: [] },

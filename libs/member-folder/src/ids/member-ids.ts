@@ -1,22 +1,22 @@
 import { createHash } from "node:crypto";
 
 /** An initial member of the cluster. */
-export interface Founder {
+export interface InitialMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
 }
 
-export interface FounderIdentity extends Founder {
+export interface InitialMemberIdentity extends InitialMember {
   readonly id: bigint;
 }
 
 /** Derives the id of an initial member from its peer URLs and the cluster's token, as etcd does. So all initial members know all ids from the start. */
-export function founderId(peerUrls: readonly string[], token: string): bigint {
+export function initialMemberId(peerUrls: readonly string[], token: string): bigint {
   return hashToId([...peerUrls].sort().join("") + token);
 }
 
-export function foundersOf(founders: readonly Founder[], token: string): FounderIdentity[] {
-  return founders.map((founder) => ({ ...founder, id: founderId(founder.peerUrls, token) }));
+export function withInitialMemberIds(initialMembers: readonly InitialMember[], token: string): InitialMemberIdentity[] {
+  return initialMembers.map((initialMember) => ({ ...initialMember, id: initialMemberId(initialMember.peerUrls, token) }));
 }
 
 /**
@@ -35,7 +35,7 @@ export function foundedClusterId(
 }
 
 /** Parses `--initial-cluster`: NAME=URL,NAME=URL. A name may have several URLs. */
-export function parseInitialCluster(text: string): Founder[] {
+export function parseInitialCluster(text: string): InitialMember[] {
   const urls = new Map<string, string[]>();
   for (const part of text.split(",")) {
     const separatorIndex = part.indexOf("=");

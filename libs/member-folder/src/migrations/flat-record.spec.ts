@@ -199,7 +199,7 @@ describe("a stored record with every field", () => {
 describe("the three files of format 1", () => {
   const agreement = { clusterId: 0xc1n, directories: new Map([[0xa1n, "d1"]]) };
   const admission = { memberId: 0xa1n, isGranted: true };
-  const founding = { directoryId: "d1", hasBegun: true, ...agreement };
+  const bootstrap = { directoryId: "d1", hasBegun: true, ...agreement };
   const flat = { directoryId: "d1", hasBegun: true, agreement, admission, lineage: LINEAGE };
   const expected: MemberRecord = {
     ...NO_RECORD,
@@ -209,7 +209,7 @@ describe("the three files of format 1", () => {
 
   beforeEach(() => {
     put("lifecycle.json", flat);
-    put("founding.json", founding);
+    put("founding.json", bootstrap);
     put("admission.json", admission);
   });
 
@@ -226,7 +226,7 @@ describe("the three files of format 1", () => {
   it("follow `founding.json` where they differ", () => {
     put("lifecycle.json", { ...flat, hasBegun: false, agreement: undefined });
     expect(readRecord(dir)).toEqual(expected);
-    put("founding.json", { ...founding, directoryId: "d2" });
+    put("founding.json", { ...bootstrap, directoryId: "d2" });
     expect(readRecord(dir)).toEqual({ ...expected, directoryId: "d2", lineage: undefined });
   });
 
@@ -238,7 +238,7 @@ describe("the three files of format 1", () => {
   it("are merged once, also if a kill has left the small ones", () => {
     const changed = { ...expected, membership: { state: "active" }, agreement: undefined } as const;
     writeRecord(dir, changed);
-    put("founding.json", founding);
+    put("founding.json", bootstrap);
     put("admission.json", admission);
     expect(readRecord(dir)).toEqual(changed);
     migrateRecord(dir);

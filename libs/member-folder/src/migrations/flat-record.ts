@@ -28,7 +28,7 @@ import {
   SUCCESSION,
 } from "../record-schema";
 
-export const FOUNDING = AGREEMENT.partial().extend({ directoryId: z.string(), hasBegun: z.boolean() });
+export const BOOTSTRAP_FILE_SCHEMA = AGREEMENT.partial().extend({ directoryId: z.string(), hasBegun: z.boolean() });
 export const ADMISSION = z.object({ memberId: ID, isGranted: z.boolean() });
 export const FLAT_RETIREMENT = RETIRED.pick({ clusterId: true, fromIndex: true }).extend({
   cause: RETIRED.shape.state,
@@ -63,7 +63,7 @@ export type FlatRecord = z.infer<typeof FLAT_RECORD>;
 /** The format 1 files in a raft-node's directory. A field is `undefined` if its file is missing or corrupt. */
 export interface OldFiles {
   readonly record?: FlatRecord | undefined;
-  readonly founding?: z.infer<typeof FOUNDING> | undefined;
+  readonly bootstrap?: z.infer<typeof BOOTSTRAP_FILE_SCHEMA> | undefined;
   readonly admission?: z.infer<typeof ADMISSION> | "corrupt" | undefined;
   readonly hasLog?: boolean;
   readonly anchor?: { readonly memberId: bigint; readonly clusterId: bigint } | undefined;
@@ -95,18 +95,18 @@ export function recordOfOldFiles(files: OldFiles): MemberRecord {
 }
 
 /** Merges the files into one flat record. The two small files were written last, and some builds wrote only them. So they win wherever they differ from `lifecycle.json`. */
-function mergeOldFiles({ record: storedRecord, founding, admission: storedAdmission, hasLog, anchor }: OldFiles): FlatRecord {
-  const record = founding === undefined || founding.directoryId === storedRecord?.directoryId ? storedRecord : undefined;
+function mergeOldFiles({ record: storedRecord, bootstrap, admission: storedAdmission, hasLog, anchor }: OldFiles): FlatRecord {
+  const record = bootstrap === undefined || bootstrap.directoryId === storedRecord?.directoryId ? storedRecord : undefined;
   const hadBegun = record?.hasBegun === true;
   const admissionFromAnchor = anchor && { memberId: anchor.memberId, isGranted: true };
   const admission =
     storedAdmission === "corrupt"
       ? (record?.admission ?? admissionFromAnchor)
       : (storedAdmission ?? (hadBegun ? record.admission : undefined));
-  if (founding === undefined) return { ...record, admission, hasBegun: hadBegun || hasLog === true };
-  const { directoryId, clusterId, hasInitialBackup, directories = new Map<bigint, string>() } = founding;
+  if (bootstrap === undefined) return { ...record, admission, hasBegun: hadBegun || hasLog === true };
+  const { directoryId, clusterId, hasInitialBackup, directories = new Map<bigint, string>() } = bootstrap;
   const agreement = clusterId === undefined ? undefined : { clusterId, directories, hasInitialBackup };
-  return { ...record, directoryId, hasBegun: founding.hasBegun || hadBegun, agreement, admission };
+  return { ...record, directoryId, hasBegun: bootstrap.hasBegun || hadBegun, agreement, admission };
 }
 
 function membershipOf({ hasBegun, admission }: FlatRecord): MemberRecord["membership"] {

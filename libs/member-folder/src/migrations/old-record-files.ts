@@ -6,9 +6,9 @@ import { readJsonFileUnlessDamaged } from "@quorate/storage";
 import * as z from "zod";
 import { anchorOf, LOG_DIRECTORY } from "../node/anchor-of";
 import { RECORD_FILE, RECORD_FORMAT } from "../record-schema";
-import { ADMISSION, FLAT_RECORD, FOUNDING, recordOfOldFiles } from "./flat-record";
+import { ADMISSION, FLAT_RECORD, BOOTSTRAP_FILE_SCHEMA, recordOfOldFiles } from "./flat-record";
 
-export const FOUNDING_FILE = "founding.json";
+export const BOOTSTRAP_FILE = "founding.json";
 const ADMISSION_FILE = "admission.json";
 
 const FLAT_RECORD_JSON = { format: RECORD_FORMAT, schema: FLAT_RECORD.extend({ format: z.literal(1) }) };
@@ -16,19 +16,19 @@ const FLAT_RECORD_JSON = { format: RECORD_FORMAT, schema: FLAT_RECORD.extend({ f
 /** Returns the record of a raft-node's directory in format 1, or `undefined` if it has no file of that format. Changes nothing. */
 export function readOldRecord(dataDir: string): MemberRecord | undefined {
   const record = readJsonFileUnlessDamaged(join(dataDir, RECORD_FILE), FLAT_RECORD_JSON);
-  const founding = readJsonFileUnlessDamaged(join(dataDir, FOUNDING_FILE), { format: 1, schema: FOUNDING });
+  const bootstrap = readJsonFileUnlessDamaged(join(dataDir, BOOTSTRAP_FILE), { format: 1, schema: BOOTSTRAP_FILE_SCHEMA });
   const admissionPath = join(dataDir, ADMISSION_FILE);
   const admission = existsSync(admissionPath)
     ? (readJsonFileUnlessDamaged(admissionPath, { format: 1, schema: ADMISSION }) ?? "corrupt")
     : undefined;
-  if ((record ?? founding ?? admission) === undefined) return undefined;
+  if ((record ?? bootstrap ?? admission) === undefined) return undefined;
   const hasLog = existsSync(join(dataDir, LOG_DIRECTORY));
   const needsAnchor = admission === "corrupt" || record?.failoverOrder !== undefined;
   const anchor = needsAnchor ? anchorOf(dataDir) : undefined;
-  return recordOfOldFiles({ record, founding, admission, hasLog, anchor });
+  return recordOfOldFiles({ record, bootstrap, admission, hasLog, anchor });
 }
 
 /** Removes the format 1 files. Call it once the record is on disk in the current format. They are ignored from then on, so a crash in between does no harm. */
 export function removeOldFiles(dataDir: string): void {
-  for (const name of [FOUNDING_FILE, ADMISSION_FILE]) rmSync(join(dataDir, name), { force: true });
+  for (const name of [BOOTSTRAP_FILE, ADMISSION_FILE]) rmSync(join(dataDir, name), { force: true });
 }

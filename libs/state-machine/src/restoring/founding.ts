@@ -2,7 +2,7 @@ import type { MemberId } from "@quorate/raft";
 import type { ClusterMember, Membership } from "../membership/membership";
 
 /** Describes the new cluster that is bootstrapped from a restored state. It must be the same for all its members. */
-export interface Founding {
+export interface RestoreBootstrap {
   readonly clusterId: bigint;
   readonly members: readonly ClusterMember[];
   /**
@@ -19,7 +19,7 @@ export interface Founding {
 /** Returns the membership of the new cluster. All members vote. Former members count as removed, so they never come back under their ids, and unfinished changes are dropped. */
 export function foundedMembership(
   former: Membership,
-  { clusterId, members, jumpAbove }: Founding,
+  { clusterId, members, jumpAbove }: RestoreBootstrap,
 ): Membership {
   const sortedMembers = members.toSorted((a, b) => (a.id < b.id ? -1 : 1));
   const ids = new Set(members.map(({ id }) => id));

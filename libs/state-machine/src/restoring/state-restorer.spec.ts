@@ -8,7 +8,7 @@ import { fullRows, incrementRows } from "../../testing/backup-rows";
 import { StateFixture } from "../../testing/state-fixture";
 import { STATE_COLUMNS, type StateColumn } from "../columns";
 import type { Command } from "../types";
-import type { Founding } from "./founding";
+import type { RestoreBootstrap } from "./founding";
 import { RESTORED_LEASE_TTL_SECONDS } from "./restored-leases";
 import type { RestoredRows } from "./restoring-store";
 import { RestoreError, StateRestorer } from "./state-restorer";
@@ -38,7 +38,7 @@ function stateWith(...commands: readonly Command[]): StateFixture {
 function restored(
   target: number,
   backups: readonly (readonly RestoredRows[])[],
-  founding?: Founding,
+  bootstrap?: RestoreBootstrap,
 ): StateMachine {
   const store = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
   const restorer = new StateRestorer({ target }, { store });
@@ -47,7 +47,7 @@ function restored(
     for (const section of rows) restorer.rows(section);
     restorer.end();
   }
-  Array.from(restorer.finish(founding));
+  Array.from(restorer.finish(bootstrap));
   return new StateMachine({}, { view: store });
 }
 
@@ -120,8 +120,8 @@ describe("StateRestorer", () => {
     for (const command of [grant, auth({ action: "enable", tokenKey: "00" }), put("a", "2"), put("a", "3")])
       source.apply([source.entry({ ...command, caller: SYSTEM })]);
     const member = { id: 9n, name: "n9", peerUrls: [], clientUrls: [] };
-    const founding = { clusterId: 0xdn, members: [member], seed: 77 } as unknown as Founding;
-    for (const to of [undefined, founding]) {
+    const bootstrap = { clusterId: 0xdn, members: [member], seed: 77 } as unknown as RestoreBootstrap;
+    for (const to of [undefined, bootstrap]) {
       const machine = restored(since + 1, [full, incrementRows(source.view, since)], to);
       expect(machine.auth).toEqual({ ...source.machine.auth, tokenKey: "" });
       expect(machine.condition.isAuthEnabled).toBe(true);
@@ -134,13 +134,13 @@ describe("StateRestorer", () => {
       request: { action: "activate", type: "corrupt", memberId: 5n },
     });
     const member = { id: 9n, name: "n9", peerUrls: [], clientUrls: [] };
-    const founding = {
+    const bootstrap = {
       clusterId: 0xdn,
       members: [member],
       seed: 77,
       bumpRevision: 10,
-    } as unknown as Founding;
-    const machine = restored(2, [fullRows(source.view)], founding);
+    } as unknown as RestoreBootstrap;
+    const machine = restored(2, [fullRows(source.view)], bootstrap);
     expect(machine.position).toMatchObject({ term: 1, revision: 12, compactRevision: 12, effectHash: 77 });
     expect(machine.membership).toMatchObject({ clusterId: 0xdn, configuration: { incoming: [9n] } });
     expect(machine.condition.alarms).toEqual([]);
@@ -150,9 +150,9 @@ describe("StateRestorer", () => {
 
   it("refuses a revision that leaves no room for later writes", () => {
     const { view } = stateWith(put("a", "1"));
-    const founding = { clusterId: 0xdn, members: [], seed: 77 };
+    const bootstrap = { clusterId: 0xdn, members: [], seed: 77 };
     const raised = (bumpRevision: number): number =>
-      restored(2, [fullRows(view)], { ...founding, bumpRevision }).position.revision;
+      restored(2, [fullRows(view)], { ...bootstrap, bumpRevision }).position.revision;
     expect(raised(2 ** 52 - 2)).toBe(2 ** 52);
     expect(() => raised(2 ** 52 - 1)).toThrow("Cannot raise revision 2 by 4503599627370495");
     expect(() => raised(Number.MAX_SAFE_INTEGER)).toThrow(RestoreError);

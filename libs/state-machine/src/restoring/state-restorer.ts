@@ -29,7 +29,7 @@ import { StateMachine } from "../state-machine";
 import { COLUMN_USES, DATA_COLUMNS, isStateColumn, type StateColumn } from "../columns";
 import type { AppliedPosition } from "../types";
 import { countStoredBytesInSteps } from "../stored-bytes";
-import { foundedMembership, type Founding } from "./founding";
+import { foundedMembership, type RestoreBootstrap } from "./founding";
 import { ReplacedRows } from "./replaced-rows";
 import { replaceAccess, type Access } from "./restored-access";
 import { repairLeases } from "./restored-leases";
@@ -157,7 +157,7 @@ export class StateRestorer {
    * @returns The position of the state.
    * @throws {RestoreError} The backups don't lead to the requested revision.
    */
-  *finish(bootstrap?: Founding, compactionWork = STEP_ROWS): Generator<void, AppliedPosition> {
+  *finish(bootstrap?: RestoreBootstrap, compactionWork = STEP_ROWS): Generator<void, AppliedPosition> {
     const store = this.#store;
     this.flush();
     if (this.#revision !== this.#target)

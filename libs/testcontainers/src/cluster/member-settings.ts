@@ -61,14 +61,14 @@ export function serviceArguments(kind: QuorateService, settings: MemberSettings)
     "election-timeout": electionMsOf(settings),
     "advertise-client-urls": settings.advertisedClientUrl,
   };
-  const founders = [...settings.peerUrls.keys()].join();
+  const initialMembers = [...settings.peerUrls.keys()].join();
   const flagsByKind = {
     "raft-node": {
       ...metricsFlags,
       ...memberFlags,
       ...NO_BACKGROUND_WORK,
       "data-dir": settings.dataDir,
-      "initial-cluster": founders,
+      "initial-cluster": initialMembers,
     },
     "kv-gateway": { ...memberFlags, "listen-client-urls": listenClientUrl, "home-member": name },
     "watch-fanout": metricsFlags,

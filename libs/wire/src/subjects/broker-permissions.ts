@@ -127,7 +127,7 @@ const GRANTS: { readonly [Method in keyof Subjects]: (context: SubjectContext) =
     publish(["node"], `${internal}.claim.${self}`),
     subscribe(["node"], `${internal}.claim.${self}`),
   ],
-  founding: ({ internal, self }) => [
+  bootstrap: ({ internal, self }) => [
     publish(["node"], `${internal}.founding.*`),
     subscribe(["node"], `${internal}.founding.${self}`),
   ],

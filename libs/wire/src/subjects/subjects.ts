@@ -61,7 +61,7 @@ export class Subjects extends PublicSubjects {
   }
 
   /** The subject on which nodes ask `member` whether it has data, before they bootstrap the cluster. Requests about replacing members come here too. */
-  founding(member: bigint): string {
+  bootstrap(member: bigint): string {
     return `${this.#internal}.founding.${hexId(member)}`;
   }
 

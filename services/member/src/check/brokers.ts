@@ -46,7 +46,7 @@ export async function checkBrokerLogin({
     const name = parseClusterName(cluster.name);
     const { login, ...access } = brokerAccess({ ...brokerLogin, natsUrl: brokers });
     const user = brokerUserOptions(name, { roles: [ROLES[service]], user: login });
-    const probes = ROLES[service] === "node" ? [new Subjects(name).founding(0n)] : user.needs.probes;
+    const probes = ROLES[service] === "node" ? [new Subjects(name).bootstrap(0n)] : user.needs.probes;
     await using _transport = await connectWithRetry(
       { ...access, ...user, needs: { ...user.needs, probes }, name: "quorate check" },
       { waitMs: 0, logger: { warn: () => undefined } },

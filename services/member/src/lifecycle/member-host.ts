@@ -443,7 +443,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
       user: login,
     });
     // Every member may publish there, whatever its id. Without this check, a wrong user or token would wait for ever.
-    const probe = this.#subjects.founding(0n);
+    const probe = this.#subjects.bootstrap(0n);
     const needs = { publish: [probe], subscribe: [], probes: [probe] };
     return connectWithRetry(
       { ...access, inboxPrefix, acceptsReply, name: `quorate member ${this.given.name} start`, needs },

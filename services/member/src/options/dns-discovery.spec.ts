@@ -1,4 +1,4 @@
-import { foundersOfDns, type DnsLookup } from "./dns-discovery";
+import { discoverInitialCluster, type DnsLookup } from "./dns-discovery";
 
 const ADDRESSES = { "a.example.com": ["10.0.0.1"], "b.example.com": ["10.0.0.2"], "10.0.0.1": ["10.0.0.1"] };
 const OPTIONS = {
@@ -14,7 +14,7 @@ function responding(...hosts: readonly string[]): DnsLookup {
 
 describe("foundersOfDns", () => {
   it("names this member by its address, and the others by theirs", () => {
-    expect(foundersOfDns(OPTIONS, responding("b.example.com", "a.example.com"))).toBe(
+    expect(discoverInitialCluster(OPTIONS, responding("b.example.com", "a.example.com"))).toBe(
       "b.example.com:2380=http://b.example.com:2380,infra0=http://a.example.com:2380",
     );
   });
@@ -25,7 +25,7 @@ describe("foundersOfDns", () => {
       addresses: { ...ADDRESSES, [hosts[0]!]: ["10.0.0.1"] },
     }));
     const advertisedPeerUrls = ["https://[fd00::1]:2380"];
-    expect(foundersOfDns({ ...OPTIONS, service: "blue", advertisedPeerUrls }, lookUp)).toBe(
+    expect(discoverInitialCluster({ ...OPTIONS, service: "blue", advertisedPeerUrls }, lookUp)).toBe(
       "infra0=https://a.example.com:2380",
     );
     expect(lookUp).toHaveBeenCalledWith(
@@ -35,7 +35,7 @@ describe("foundersOfDns", () => {
   });
 
   it("fails without records, and without one for this member", () => {
-    expect(() => foundersOfDns(OPTIONS, responding())).toThrow("there are no SRV records");
-    expect(() => foundersOfDns(OPTIONS, responding("b.example.com"))).toThrow("no SRV record leads to");
+    expect(() => discoverInitialCluster(OPTIONS, responding())).toThrow("there are no SRV records");
+    expect(() => discoverInitialCluster(OPTIONS, responding("b.example.com"))).toThrow("no SRV record leads to");
   });
 });

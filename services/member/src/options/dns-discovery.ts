@@ -27,7 +27,7 @@ export type DnsLookup = (services: readonly string[], hosts: readonly string[]) 
  * @returns A value for `--initial-cluster`.
  * @throws {ConfigurationError} There are no records, or none for this member.
  */
-export function foundersOfDns(options: DiscoveryOptions, lookUp: DnsLookup = queryDns): string {
+export function discoverInitialCluster(options: DiscoveryOptions, lookUp: DnsLookup = queryDns): string {
   const { domain, service, name, advertisedPeerUrls } = options;
   const suffix = service === undefined ? "" : `-${service}`;
   const services = [`_etcd-server-ssl${suffix}._tcp.${domain}`, `_etcd-server${suffix}._tcp.${domain}`];
@@ -40,7 +40,7 @@ export function foundersOfDns(options: DiscoveryOptions, lookUp: DnsLookup = que
     (addresses[host] ?? []).map((address) => `${address} ${port}`);
   const ownEndpoints = new Set(own.flatMap(endpointsOf));
   let knowsItself = false;
-  const founders = ["https", "http"].flatMap((scheme, index) =>
+  const initialMembers = ["https", "http"].flatMap((scheme, index) =>
     (targets[index] ?? []).map((target) => {
       const isOwn = endpointsOf(target).some((endpoint) => ownEndpoints.has(endpoint));
       knowsItself ||= isOwn;
@@ -48,10 +48,10 @@ export function foundersOfDns(options: DiscoveryOptions, lookUp: DnsLookup = que
       return `${isOwn ? name : hostPort}=${scheme}://${hostPort}`;
     }),
   );
-  if (founders.length === 0) throw discoveryError(domain, `there are no SRV records for ${services.join(" or ")}`);
+  if (initialMembers.length === 0) throw discoveryError(domain, `there are no SRV records for ${services.join(" or ")}`);
   if (!knowsItself)
     throw discoveryError(domain, `no SRV record leads to this member's peer URL ${advertisedPeerUrls.join()}`);
-  return founders.join();
+  return initialMembers.join();
 }
 
 function hostAndPort(url: string): { readonly host: string; readonly port: number } {

@@ -3,7 +3,7 @@ import type { OptionsOf } from "@quorate/options";
 import { checkLeftOut } from "@quorate/raft-node";
 import { MEMBER_OPTIONS } from "./member-option-definitions";
 
-type FounderOptions = Pick<GivenOptions, "name" | "listenPeerUrls"> & Partial<GivenOptions>;
+type InitialMemberOptions = Pick<GivenOptions, "name" | "listenPeerUrls"> & Partial<GivenOptions>;
 type GivenOptions = OptionsOf<typeof MEMBER_OPTIONS>;
 
 /**
@@ -12,7 +12,7 @@ type GivenOptions = OptionsOf<typeof MEMBER_OPTIONS>;
  * @param hasData The member has run before, so these flags don't count any more.
  * @returns A sentence for each broken rule.
  */
-export function checkFounders(options: FounderOptions, hasData: boolean): string[] {
+export function checkInitialMembers(options: InitialMemberOptions, hasData: boolean): string[] {
   if (hasData) return [];
   const { name, initialCluster } = options;
   const problems = checkLeftOut(options.initialClusterWithout, parseInitialCluster(initialCluster ?? ""));
@@ -21,7 +21,7 @@ export function checkFounders(options: FounderOptions, hasData: boolean): string
   if (initialCluster === undefined) return problems;
   if (options.discoverySrv !== undefined)
     problems.push("--initial-cluster and --discovery-srv exclude each other");
-  const own = parseInitialCluster(initialCluster).find((founder) => founder.name === name);
+  const own = parseInitialCluster(initialCluster).find((initialMember) => initialMember.name === name);
   const advertised = advertisedPeerUrls(options);
   if (own === undefined) problems.push(`--initial-cluster does not name ${name}, which is --name`);
   else if (portsOf(own.peerUrls) !== portsOf(advertised))
@@ -32,7 +32,7 @@ export function checkFounders(options: FounderOptions, hasData: boolean): string
 }
 
 export function advertisedPeerUrls(
-  options: Pick<FounderOptions, "listenPeerUrls" | "initialAdvertisePeerUrls">,
+  options: Pick<InitialMemberOptions, "listenPeerUrls" | "initialAdvertisePeerUrls">,
 ): readonly string[] {
   return options.initialAdvertisePeerUrls ?? options.listenPeerUrls;
 }
@@ -41,9 +41,9 @@ export function advertisedPeerUrls(
  * Returns the peer URLs that `--initial-cluster` has for this member. They may name another host than `--initial-advertise-peer-urls`:
  * etcd accepts that if both have the same address. The others know the member by these URLs.
  */
-export function foundingPeerUrls({ name, initialCluster }: FounderOptions): readonly string[] | undefined {
+export function initialPeerUrls({ name, initialCluster }: InitialMemberOptions): readonly string[] | undefined {
   if (initialCluster === undefined) return undefined;
-  return parseInitialCluster(initialCluster).find((founder) => founder.name === name)?.peerUrls;
+  return parseInitialCluster(initialCluster).find((initialMember) => initialMember.name === name)?.peerUrls;
 }
 
 function portsOf(urls: readonly string[]): string {

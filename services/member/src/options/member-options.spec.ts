@@ -369,7 +369,7 @@ describe("the options of a member's services", () => {
       {},
     );
     const settings = memberSettingsOf(options);
-    const memberId = settings.founders[0]!.id;
+    const memberId = settings.initialMembers[0]!.id;
     const node = nodeOptionsOf(options, settings);
     expect(node).toMatchObject({ name: "node 1/ä", cluster: options.cluster });
     expect(node.initialCluster).toMatchObject([{ name: "node 1/ä", id: memberId }]);

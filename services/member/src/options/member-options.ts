@@ -20,10 +20,10 @@ import { encryptsPlainUrls, reachableUrls } from "@quorate/broker";
 import { hasData, storedCluster, etcdDefaultDirectory } from "@quorate/member-folder";
 import { withoutClientVariables } from "./client-variables";
 import { flagsOfFile } from "./config-file";
-import { foundersOfDns } from "./dns-discovery";
+import { discoverInitialCluster } from "./dns-discovery";
 import { etcdFlag } from "./etcd-flag-table";
 import { flagsOfArguments, flagsOfEnvironment, parseEtcdFlags, type GivenFlag } from "./etcd-flags";
-import { checkFounders, foundingPeerUrls } from "./founder-check";
+import { checkInitialMembers, initialPeerUrls } from "./founder-check";
 import { unmetSettings, type IgnoredSetting } from "./ignored-settings";
 import { checkPeerAccess } from "./peer-access";
 import { checkPeerTls } from "./option-checks";
@@ -51,9 +51,9 @@ const parse = defineOptions({
       problems.push(`${both.join()} can't be in --listen-client-urls and in --listen-client-http-urls`);
     pushAll(problems, checkNodeSettings(options));
     pushAll(problems, checkPeerTls(options));
-    pushAll(problems, checkFounders(options, hasData(options)));
+    pushAll(problems, checkInitialMembers(options, hasData(options)));
     // The broker would refuse such an address for its routes, and log it with the password.
-    if (natsUrl === undefined && foundingPeerUrls(options)?.some((url) => /^https?:.*:.*@/.test(url)))
+    if (natsUrl === undefined && initialPeerUrls(options)?.some((url) => /^https?:.*:.*@/.test(url)))
       problems.push("this member's peer URL can't have a user and a password");
     if (electionTimeout < heartbeatInterval * HEARTBEATS_PER_ELECTION_MIN)
       problems.push(
@@ -214,7 +214,7 @@ function resolveOptions(
   const options = {
     ...parsed,
     ...(parsed.join !== undefined && ({ initialClusterState: "existing", autoHeal: true } as const)),
-    initialCluster: parsed.initialCluster ?? discoveredFounders(parsed),
+    initialCluster: parsed.initialCluster ?? discoveredInitialMembers(parsed),
     namesPeerUrls: Boolean(valueOf("listen-peer-urls") || env["QUORATE_LISTEN_PEER_URLS"]),
   };
   const accessProblems = options.natsUrl === undefined ? checkPeerAccess(options) : [];
@@ -224,7 +224,7 @@ function resolveOptions(
     options: {
       ...options,
       initialAdvertisePeerUrls:
-        (hasData(options) ? undefined : foundingPeerUrls(options)) ??
+        (hasData(options) ? undefined : initialPeerUrls(options)) ??
         options.initialAdvertisePeerUrls ??
         reachableUrls(options.listenPeerUrls),
       advertiseClientUrls: options.advertiseClientUrls ?? reachableUrls(options.listenClientUrls),
@@ -241,11 +241,11 @@ function resolveOptions(
 }
 
 /** Looks up the initial members in DNS, if `--discovery-srv` is given and the member has no data yet. */
-function discoveredFounders(options: ReturnType<typeof parse>): string | undefined {
+function discoveredInitialMembers(options: ReturnType<typeof parse>): string | undefined {
   const { name, discoverySrv: domain, discoverySrvName: service } = options;
   if (domain === undefined || hasData(options)) return undefined;
   const advertisedPeerUrls = options.initialAdvertisePeerUrls ?? reachableUrls(options.listenPeerUrls);
-  return foundersOfDns({ domain, service, name, advertisedPeerUrls });
+  return discoverInitialCluster({ domain, service, name, advertisedPeerUrls });
 }
 
 /** Warns about peer certificate flags that have no effect. The gateway does the same for the certificates that clients see. */

@@ -37,8 +37,8 @@ export function checkPeerTls(options: PeerTlsOptions): string[] {
 }
 
 function hasPeerTls(options: PeerTlsOptions): boolean {
-  const founders = options.initialCluster === undefined ? [] : parseInitialCluster(options.initialCluster);
-  const others = [...founders.flatMap(({ peerUrls }) => peerUrls), ...(options.join ?? [])];
+  const initialMembers = options.initialCluster === undefined ? [] : parseInitialCluster(options.initialCluster);
+  const others = [...initialMembers.flatMap(({ peerUrls }) => peerUrls), ...(options.join ?? [])];
   return options.listenPeerUrls.some(isEncryptedUrl) || encryptsPlainUrls(options, others);
 }
 

@@ -21,9 +21,9 @@ import { brokerCredentialsPath } from "../folder/broker-files";
 import {
   memberDirectory,
   givenDirectory,
-  foundersOf,
+  withInitialMemberIds,
   parseInitialCluster,
-  type FounderIdentity,
+  type InitialMemberIdentity,
 } from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
 import { advertisedPeerUrls } from "../options/founder-check";
@@ -39,7 +39,7 @@ export interface MemberSettings {
   /** File with the secret for the broker; see BrokerSettings. */
   readonly brokerCredentials: string | undefined;
   /** All initial members, with the ids that etcd would give them. */
-  readonly founders: readonly FounderIdentity[];
+  readonly initialMembers: readonly InitialMemberIdentity[];
   /** The peer URLs of other members that the options name. */
   readonly givenPeers: readonly string[];
 }
@@ -48,7 +48,7 @@ export function memberSettingsOf(options: MemberOptions): MemberSettings {
   const { name, initialCluster } = options;
   const dataDir = memberDirectory(options);
   const advertised = advertisedPeerUrls(options);
-  const founders = foundersOf(
+  const initialMembers = withInitialMemberIds(
     initialCluster === undefined
       ? [{ name, peerUrls: advertised.toSorted() }]
       : parseInitialCluster(initialCluster),
@@ -60,9 +60,9 @@ export function memberSettingsOf(options: MemberOptions): MemberSettings {
     brokerCredentials:
       options.natsUrl === undefined ? brokerCredentialsPath(dataDir, "member") : options.brokerCredentials,
     natsUrl: options.natsUrl ?? [toConnectableUrl(options.listenNatsUrl)],
-    founders,
+    initialMembers,
     givenPeers: [
-      ...founders.filter((founder) => founder.name !== name).flatMap(({ peerUrls }) => peerUrls),
+      ...initialMembers.filter((initialMember) => initialMember.name !== name).flatMap(({ peerUrls }) => peerUrls),
       ...(options.join ?? []).filter((url) => !advertised.includes(url)),
     ],
   };
@@ -85,7 +85,7 @@ export function autoTlsDirectoryOf(options: MemberOptions): string {
 }
 
 export function nodeOptionsOf(options: MemberOptions, settings: MemberSettings): GivenNodeOptions {
-  const founders = settings.founders.map((founder) => ({ ...founder, id: founder.id as MemberId }));
+  const initialMembers = settings.initialMembers.map((initialMember) => ({ ...initialMember, id: initialMember.id as MemberId }));
   return {
     ...commonOptions(options, settings),
     ...NO_PROBES,
@@ -93,7 +93,7 @@ export function nodeOptionsOf(options: MemberOptions, settings: MemberSettings):
     ...storeOptionsOf(options),
     cluster: parseClusterName(options.cluster),
     dataDir: settings.nodeDir,
-    initialCluster: founders,
+    initialCluster: initialMembers,
     initialClusterState: options.initialClusterState,
     mustJoin: options.join !== undefined,
     forceNewCluster: options.forceNewCluster,

@@ -1,5 +1,5 @@
 import { concatBytes, hexId, parseHexId, readUint32, textOf, utf8, writeUint32 } from "@quorate/base";
-import { askFounding, serveFounding } from "@quorate/raft-node";
+import { requestOnBootstrapSubject, serveBootstrapSubject } from "@quorate/raft-node";
 import type { SharedRow } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
@@ -57,7 +57,7 @@ export class Handovers implements AsyncDisposable {
     private readonly ids: { readonly memberId: bigint; readonly clusterId: bigint },
     private readonly dependencies: HandoverDependencies,
   ) {
-    serveFounding(dependencies, ids.memberId, ["handover", HANDOVER_REQUEST], (request, respond) =>
+    serveBootstrapSubject(dependencies, ids.memberId, ["handover", HANDOVER_REQUEST], (request, respond) =>
       respond(this.#handleRequest(request)),
     );
   }
@@ -119,7 +119,7 @@ export class Handovers implements AsyncDisposable {
     timeoutMs: number,
   ): Promise<{ readonly head: ResponseHeader; readonly parts: readonly Uint8Array[] } | undefined> {
     const request: HandoverRequest = { handover: hexId(this.ids.clusterId), ...fields };
-    return askFounding(this.dependencies, member, request, decode, timeoutMs);
+    return requestOnBootstrapSubject(this.dependencies, member, request, decode, timeoutMs);
   }
 }
 

@@ -1,5 +1,5 @@
 import { hexId } from "@quorate/base";
-import { askFounding, serveFounding } from "@quorate/raft-node";
+import { requestOnBootstrapSubject, serveBootstrapSubject } from "@quorate/raft-node";
 import { ID, TEXTS_BY_ID } from "@quorate/storage";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
@@ -50,7 +50,7 @@ export class TakeoverPeers implements Disposable {
     const { self, clusterId, handleRequest: respond } = options;
     // Each initial member gets a response, also one that asks for no ballot.
     const read = (payload: Uint8Array) => ({ question: decodeBallotQuestion(payload, clusterId) });
-    this.#subscription = serveFounding(dependencies, self, ["founders", read], ({ question }, reply) => {
+    this.#subscription = serveBootstrapSubject(dependencies, self, ["founders", read], ({ question }, reply) => {
       const { report, agrees } = respond(question ?? { kind: "report" });
       const copy = {
         clusterId: hexId(clusterId),
@@ -77,7 +77,7 @@ export class TakeoverPeers implements Disposable {
   async #requestFrom(id: bigint, request: BallotQuestion): Promise<PeerResponse> {
     const { self, clusterId } = this.options;
     const payload = encodeBallotQuestion(self, clusterId, request);
-    const response = await askFounding(this.dependencies, id, payload, PEER_RESPONSE, RESPONSE_TIMEOUT_MS);
+    const response = await requestOnBootstrapSubject(this.dependencies, id, payload, PEER_RESPONSE, RESPONSE_TIMEOUT_MS);
     if (response === undefined) return { kind: "none" };
     const { state, takeover, copy, directories } = response;
     if (state === "empty") return { kind: "empty" };

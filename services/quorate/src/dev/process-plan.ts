@@ -59,8 +59,8 @@ export function planProcesses(options: PlanOptions): ProcessPlan[] {
 
 /** Returns the member whose status a gateway shows. It changes only when that member is removed. */
 function homeMemberOf(topology: Topology, gateway: number): TopologyMember | undefined {
-  const founders = topology.members.filter(({ joined }) => joined !== true);
-  const first = founders[gateway % founders.length];
+  const initialMembers = topology.members.filter(({ joined }) => joined !== true);
+  const first = initialMembers[gateway % initialMembers.length];
   const present = presentMembers(topology);
   return first?.removed === true ? present[gateway % present.length] : first;
 }

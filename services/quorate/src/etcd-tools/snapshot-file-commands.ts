@@ -6,9 +6,9 @@ import {
   snapshotStatus,
   type RestoreRequest,
 } from "@quorate/etcd-data";
-import { checkFounders, isUsableUrl } from "@quorate/member";
+import { checkInitialMembers, isUsableUrl } from "@quorate/member";
 import { Command, Option } from "commander";
-import { foundedClusterId, foundersOf, parseInitialCluster } from "@quorate/member-folder";
+import { foundedClusterId, withInitialMemberIds, parseInitialCluster } from "@quorate/member-folder";
 import { checkSnapshotDigest } from "../admin/import/file-contents";
 import { acceptStaleOption, refuseStaleDatabase, type StaleFlags } from "../admin/import/stale-database";
 import type { OutputFlags } from "../connection/cluster-command";
@@ -111,23 +111,23 @@ function parseRestoreRequest(flags: RestoreFlags): RestoreRequest {
     throw usageError("--bump-revision and --mark-compacted need each other.");
   if (markCompacted && flags.keepRevisions === true)
     throw usageError("--keep-revisions and --bump-revision exclude each other.");
-  const founders = foundersOf(parseInitialCluster(initialCluster), flags.initialClusterToken);
+  const initialMembers = withInitialMemberIds(parseInitialCluster(initialCluster), flags.initialClusterToken);
   const listenPeerUrls = flags.initialAdvertisePeerUrls.split(",");
   const [problem] = [
-    ...founders
+    ...initialMembers
       .flatMap(({ peerUrls }) => peerUrls)
       .flatMap((url, index, all) => {
         if (!isUsableUrl(url))
           return `--initial-cluster has "${url}", which is not a URL such as ${PEER_URL}`;
         return all.indexOf(url) < index ? `--initial-cluster has ${url} twice` : [];
       }),
-    ...checkFounders({ name, initialCluster, listenPeerUrls }, false),
+    ...checkInitialMembers({ name, initialCluster, listenPeerUrls }, false),
   ];
   if (problem !== undefined) throw new CommandError(`${problem}.`);
   return {
-    clusterId: foundedClusterId(founders.map(({ id }) => id)),
-    memberId: founders.find((founder) => founder.name === name)!.id,
-    members: founders.toSorted((a, b) => (a.id < b.id ? -1 : 1)),
+    clusterId: foundedClusterId(initialMembers.map(({ id }) => id)),
+    memberId: initialMembers.find((initialMember) => initialMember.name === name)!.id,
+    members: initialMembers.toSorted((a, b) => (a.id < b.id ? -1 : 1)),
     revisionBump,
   };
 }

@@ -272,7 +272,7 @@ export class Consensus implements ActorRef<RaftMessage> {
       {
         ...options,
         clusterId: start.identity.clusterId,
-        founders: listInitialMembers(start, options.members),
+        initialMembers: listInitialMembers(start, options.members),
         // A leader whose disk can't sync is no better than a dead one. So it is replaced after the same time, an election timeout.
         diskStallTicks: options.raft.electionTimeoutTicks,
       },

@@ -51,7 +51,7 @@ describe("the leader of a cluster that owes a jump", () => {
     const step = ({ data }: { data: Uint8Array }): void =>
       void proposed.push(decodeMembershipEntry(data).change);
     const changes = new MembershipChanges(
-      { clusterId: 1n, founders: [] },
+      { clusterId: 1n, initialMembers: [] },
       {
         ...{ raft: { step } as unknown as Raft, proposals: new Proposals() },
         ...{ membership: { ...restored, jumpAbove }, revision: () => 40, wallClock: () => now },

@@ -25,7 +25,7 @@ import { encodeResults, refusal } from "../messages/node-answers";
 export interface MembershipChangesOptions {
   readonly clusterId: bigint;
   /** The initial members, as the options give them. */
-  readonly founders: readonly ClusterMember[];
+  readonly initialMembers: readonly ClusterMember[];
 }
 
 /** The requester for the leader's own proposals, which need no response. */
@@ -84,7 +84,7 @@ export class MembershipChanges {
   #dueChange(): MembershipChange | undefined {
     const { founded, clusterVersion, jumpAbove } = this.#membership;
     const { revision, wallClock } = this.dependencies;
-    if (!founded) return { kind: "found", clusterId: this.options.clusterId, members: this.options.founders };
+    if (!founded) return { kind: "found", clusterId: this.options.clusterId, members: this.options.initialMembers };
     if (jumpAbove !== undefined)
       return { kind: "jump", revision: revisionAfterFailover(Math.max(revision(), jumpAbove), wallClock()) };
     return isOldVersion(clusterVersion) ? { kind: "raise-version", version: CLUSTER_VERSION_MIN } : undefined;

@@ -66,7 +66,7 @@ class Bench {
         readsMax: 100,
         diskStallTicks: 10,
         clusterId: identity.clusterId,
-        founders: [],
+        initialMembers: [],
       },
       {
         raft: new Raft(

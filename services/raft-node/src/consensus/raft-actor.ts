@@ -28,7 +28,7 @@ type SnapshotInstalledReport = Extract<ApplierReport, { kind: "snapshot-installe
 
 export interface RaftActorOptions {
   readonly clusterId: bigint;
-  readonly founders: readonly ClusterMember[];
+  readonly initialMembers: readonly ClusterMember[];
   /** Committed entries that may wait to be applied before proposals are refused (5000 in etcd as well). */
   readonly applyBacklogMax: number;
   /** Reads that may wait at once. Further ones are refused. */

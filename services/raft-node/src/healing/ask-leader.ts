@@ -12,7 +12,7 @@ import { tryDecode } from "@quorate/protocol";
 import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import { decodeLeaderNotice, type Subjects } from "@quorate/wire";
-import { askFounding } from "../messages/founding-subject";
+import { requestOnBootstrapSubject } from "../messages/founding-subject";
 import { decodeHealMessage, type HealMessage, type HealRequest, type SurveyReport } from "./heal-messages";
 
 /** What a process needs to send requests to the members of a cluster. */
@@ -93,7 +93,7 @@ export function pastOf(
 ): QueryResponses["past"] {
   const hasRunByReport = reports.map(({ hasRun }) => hasRun[hexId(self)]);
   if (hasRunByReport.includes(true)) return "has-run";
-  if (reports.some(({ founders }) => founders?.includes(self))) return "has-founded";
+  if (reports.some(({ founders: initialMembers }) => initialMembers?.includes(self))) return "has-founded";
   return hasRunByReport.includes(false) ? "never-ran" : "unknown";
 }
 
@@ -108,7 +108,7 @@ export function askMember(
   timeoutMs: number,
   access: Omit<PeerAccess, "clock">,
 ): Promise<HealMessage | undefined> {
-  return askFounding(access, member, message, decodeHealMessage, timeoutMs);
+  return requestOnBootstrapSubject(access, member, message, decodeHealMessage, timeoutMs);
 }
 
 /** Returns the leader notices of the members on these brokers. It waits for all of them, because the quickest one may have lost its leader. */

@@ -6,7 +6,7 @@ import type { Membership } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
-import { serveFounding } from "../messages/founding-subject";
+import { serveBootstrapSubject } from "../messages/founding-subject";
 import { ownChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { DEFAULT_LEADER_PRIORITY, Placements, type Placement } from "../sites/placements";
 import { PreferredLeader } from "../sites/preferred-leader";
@@ -38,7 +38,7 @@ export interface HealerOptions extends Pick<HealLimits, "spareAfterMs" | "perHou
   /** The peer URLs that this member advertises. */
   readonly peerUrls?: readonly string[];
   /** The initial members in this member's bootstrap agreement. */
-  readonly founders?: readonly bigint[];
+  readonly initialMembers?: readonly bigint[];
   readonly electionTimeoutMs: number;
   readonly placement?: Placement | undefined;
 }
@@ -159,7 +159,7 @@ export class Healer {
 
   open(): void {
     const protocol = ["healing", decodeHealMessage] as const;
-    this.#subscription = serveFounding(this.dependencies, this.options.memberId, protocol, this.#receive);
+    this.#subscription = serveBootstrapSubject(this.dependencies, this.options.memberId, protocol, this.#receive);
   }
 
   close(): void {
@@ -225,7 +225,7 @@ export class Healer {
     if (introduction === undefined) return;
     const payload = encodeHealMessage({ ...introduction, history: this.options.clusterIdentity });
     for (const { id } of this.#membership.members)
-      if (id !== memberId) transport.publish(subjects.founding(id), payload);
+      if (id !== memberId) transport.publish(subjects.bootstrap(id), payload);
   }
 
   /** Returns the voters that answer, and that should lead rather than this member. */
@@ -276,7 +276,7 @@ export class Healer {
     const { view, isServing, isHeld } = this.dependencies;
     const pings = await Promise.all(about.map((member) => this.#requestReport(member, [], PING_TIMEOUT_MS)));
     const responding = about.filter((_, index) => pings[index] !== undefined);
-    const { memberId, clusterIdentity, incarnation, peerUrls, founders } = this.options;
+    const { memberId, clusterIdentity, incarnation, peerUrls, initialMembers } = this.options;
     const isStuck = isHeld() || this.#stalls.has(memberId);
     const applied = view().position.index;
     const hasRun = whoHasRun(this.#membership);
@@ -291,7 +291,7 @@ export class Healer {
       leaderPriority: this.#placements.own.leaderPriority,
       answering: responding,
       hasRun,
-      founders,
+      founders: initialMembers,
     };
   }
 

@@ -1,11 +1,11 @@
 import type { Clock, Timer } from "@quorate/base";
-import type { AskedFounder, InitialMemberResponse } from "@quorate/lifecycle";
+import type { QueriedInitialMember, InitialMemberResponse } from "@quorate/lifecycle";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
-import { askFounding, serveFounding } from "../messages/founding-subject";
+import { requestOnBootstrapSubject, serveBootstrapSubject } from "../messages/founding-subject";
 import { decodeBootstrapResponse, encodeBootstrapResponse, QUESTION } from "./founder-answer";
 
-export interface FoundersOptions {
+export interface BootstrapPeersOptions {
   readonly self: bigint;
   /** Returns the initial members to ask now. */
   readonly others: () => readonly { readonly id: bigint; readonly name: string }[];
@@ -17,7 +17,7 @@ const RESPONSE_TIMEOUT_MS = 500;
 const PAUSE_MS = 300;
 
 /** Exchanges bootstrap queries with the other initial members, over the broker. It answers their queries from its creation on. */
-export class Founders implements Disposable {
+export class BootstrapPeers implements Disposable {
   readonly #subscription: Subscription;
   /** The kind of the last response of each initial member. */
   readonly #lastStates = new Map<bigint, InitialMemberResponse["kind"] | undefined>();
@@ -25,14 +25,14 @@ export class Founders implements Disposable {
   #pause: { readonly timer: Timer; readonly end: () => void } | undefined;
 
   constructor(
-    private readonly options: FoundersOptions,
+    private readonly options: BootstrapPeersOptions,
     private readonly dependencies: {
       readonly transport: Transport;
       readonly subjects: Subjects;
       readonly clock: Clock;
     },
   ) {
-    this.#subscription = serveFounding(
+    this.#subscription = serveBootstrapSubject(
       dependencies,
       options.self,
       ["founders", QUESTION],
@@ -48,7 +48,7 @@ export class Founders implements Disposable {
   }
 
   /** Asks all other initial members at once, and waits for half a second at most. */
-  async ask(): Promise<AskedFounder[]> {
+  async ask(): Promise<QueriedInitialMember[]> {
     this.#hasPeerChanged = false;
     return Promise.all(this.options.others().map((other) => this.#queryMember(other)));
   }
@@ -70,9 +70,9 @@ export class Founders implements Disposable {
     this.#subscription.unsubscribe();
   }
 
-  async #queryMember({ id, name }: { readonly id: bigint; readonly name: string }): Promise<AskedFounder> {
+  async #queryMember({ id, name }: { readonly id: bigint; readonly name: string }): Promise<QueriedInitialMember> {
     const question = { asker: this.options.self, hasBegun: this.options.currentResponse().kind === "begun" };
-    const response = await askFounding(this.dependencies, id, question, decodeBootstrapResponse, RESPONSE_TIMEOUT_MS);
+    const response = await requestOnBootstrapSubject(this.dependencies, id, question, decodeBootstrapResponse, RESPONSE_TIMEOUT_MS);
     this.#lastStates.set(id, response?.kind);
     return { id, name, response };
   }

@@ -12,14 +12,14 @@ const SOLE_MEMBER_WAIT_MS = 3500;
 /** Returns the options of a raft-node in the terms of the lifecycle. A member adds what concerns its broker. */
 export function nodeFlagsOf(options: GivenNodeOptions): Flags {
   const { name, cluster, peerUrls, givenIds, autoHeal, forceNewCluster, mustJoin, requestedRole } = options;
-  const { initialCluster: founders, initialClusterWithout: without = [] } = options;
+  const { initialCluster: initialMembers, initialClusterWithout: without = [] } = options;
   const { backupTarget, ignoreBackupsUntil } = options;
-  const ids = founders.map(({ id }) => id);
+  const ids = initialMembers.map(({ id }) => id);
   return {
     name,
     cluster,
     givenIds,
-    founders,
+    initialMembers,
     autoHeal,
     forceNewCluster,
     mustJoin,
@@ -27,11 +27,11 @@ export function nodeFlagsOf(options: GivenNodeOptions): Flags {
     givenCluster: cluster,
     givenPeers: [],
     hasOwnBroker: false,
-    callWaitMs: autoHeal && givenIds === undefined && founders.length === 1 ? SOLE_MEMBER_WAIT_MS : 0,
+    callWaitMs: autoHeal && givenIds === undefined && initialMembers.length === 1 ? SOLE_MEMBER_WAIT_MS : 0,
     isSeparateNode: options.isInMember !== true,
     peerUrls: givenIds === undefined ? peerUrls : [],
     whenEmpty: interpretEmptyDirectory(options),
-    without: founders.filter((founder) => without.includes(founder.name)).map(({ id }) => id),
+    without: initialMembers.filter((initialMember) => without.includes(initialMember.name)).map(({ id }) => id),
     hasInitialBackup: options.initialBackup !== undefined,
     // Backups in the store of `--initial-backup` are checked together with that backup.
     backupTarget: restoresFromTarget(options) ? undefined : backupTarget,
@@ -63,8 +63,8 @@ function canonicalStoreAddress(address: string): string {
 export function decidedOptions(options: GivenNodeOptions, { identity, lineage, data }: Run): NodeOptions {
   const { clusterId, origin } = identity;
   const memberId = identity.memberId as MemberId;
-  const isFounder = origin === "founder" && options.initialCluster.some(({ id }) => id === memberId);
-  const stateOnCreate = isFounder ? "new" : "join";
+  const isInitialMember = origin === "founder" && options.initialCluster.some(({ id }) => id === memberId);
+  const stateOnCreate = isInitialMember ? "new" : "join";
   return {
     ...options,
     clusterId,
@@ -72,7 +72,7 @@ export function decidedOptions(options: GivenNodeOptions, { identity, lineage, d
     lineage,
     forceNewCluster: data === "force",
     cluster: parseClusterName(identity.cluster),
-    initialCluster: isFounder ? options.initialCluster : [],
+    initialCluster: isInitialMember ? options.initialCluster : [],
     initialClusterState: data === "create" ? stateOnCreate : "existing",
   };
 }

@@ -48,7 +48,7 @@ import { claimMember } from "../startup/member-claim";
 import { placeOfInitialBackup, stageInitialBackup } from "../startup/restore/initial-backup";
 import { judgeInitialBackup } from "../startup/restore/later-backups";
 import { recoverInPlace } from "./recover-in-place";
-import { Founders } from "./founders";
+import { BootstrapPeers } from "./founders";
 import { measureOwnData, storedVoters, readLogEnd } from "./measure-data";
 import { askForReports } from "./member-reports";
 import { nodeFlagsOf, restoresFromTarget } from "./node-flags";
@@ -72,7 +72,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   readonly #dependencies: NodeHostDependencies;
   /** The broker connections, by the member id under which they have logged in. */
   readonly #connections = new Map<bigint | undefined, PeerAccess>();
-  #bootstrapPeers: Founders | undefined;
+  #bootstrapPeers: BootstrapPeers | undefined;
   #backupTargetLister: TargetLookout | undefined;
   #initialBackup: QueryResponses["initialBackup"] | undefined;
 
@@ -95,8 +95,8 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     try {
       return await runLifecycle(this, { logger: this.#dependencies.logger, clock: systemClock });
     } catch (error) {
-      const { isSeparateNode, givenIds, founders, name } = this.flags();
-      const id = givenIds?.memberId ?? founders.find((founder) => founder.name === name)?.id;
+      const { isSeparateNode, givenIds, initialMembers, name } = this.flags();
+      const id = givenIds?.memberId ?? initialMembers.find((initialMember) => initialMember.name === name)?.id;
       const access = this.#connections.get(undefined);
       if (error instanceof StartRefusedError && isSeparateNode && access !== undefined && id !== undefined)
         await claimMember(id as MemberId, access);
@@ -140,7 +140,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     const { dataDir, autoHealLimit: perHourMax } = this.options;
     switch (question.about) {
       case "founders":
-        return { founders: await (await this.#bootstrapPeersFor(question.self)).ask() };
+        return { initialMembers: await (await this.#bootstrapPeersFor(question.self)).ask() };
       case "notices":
         return { notices: await collectNotices(await this.#connectionFor(undefined)) };
       case "past":
@@ -315,15 +315,15 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     return access;
   }
 
-  async #bootstrapPeersFor(self: bigint): Promise<Founders> {
-    const { founders } = this.flags();
-    const others = founders.filter(({ id }) => id !== self);
+  async #bootstrapPeersFor(self: bigint): Promise<BootstrapPeers> {
+    const { initialMembers } = this.flags();
+    const others = initialMembers.filter(({ id }) => id !== self);
     const respond = (): ReturnType<typeof initialMemberResponse> =>
       initialMemberResponse(this.record(), this.flags(), {
         backups: this.#backupTargetLister?.last,
         initialBackup: this.#initialBackup,
       });
-    return (this.#bootstrapPeers ??= new Founders(
+    return (this.#bootstrapPeers ??= new BootstrapPeers(
       { self, others: () => others, currentResponse: respond },
       await this.#connectionFor(undefined),
     ));

@@ -33,7 +33,7 @@ import { hasVote } from "@quorate/quorum";
 import type { Logger } from "@quorate/telemetry";
 import type { NodeStatus } from "@quorate/wire";
 import { collectNotices, type PeerAccess } from "../healing/ask-leader";
-import { Founders } from "./founders";
+import { BootstrapPeers } from "./founders";
 import { StartRefusedError, type LifecycleHost } from "./run-lifecycle";
 
 /** What a running member needs of its host. */
@@ -109,7 +109,7 @@ const LOG_REPEAT_MS = 60_000;
 export class RivalClusterMonitor implements Disposable {
   /** What the operator can do. Set while this member has been without a leader for longer than an election takes. */
   quorumLoss: Extract<Remedy, { kind: "restore-majority" }> | undefined;
-  readonly #bootstrapPeers: Founders;
+  readonly #bootstrapPeers: BootstrapPeers;
   #lastReview: Review = {};
   /** Set while an unused successor waits for its predecessor's report before it serves. */
   #waitsUntil: number | undefined;
@@ -126,7 +126,7 @@ export class RivalClusterMonitor implements Disposable {
     const { host, status, clock } = dependencies;
     this.#record = host.record();
     this.#nextLeaderlessLogAt = clock.now() + LEADERLESS_MS;
-    this.#bootstrapPeers = new Founders(
+    this.#bootstrapPeers = new BootstrapPeers(
       {
         self: options.memberId,
         others: () =>
@@ -175,13 +175,13 @@ export class RivalClusterMonitor implements Disposable {
    */
   async checkVoters(): Promise<void> {
     const { host, restart } = this.dependencies;
-    const [founders, notices] = await Promise.all([
+    const [initialMembers, notices] = await Promise.all([
       this.#bootstrapPeers.ask(),
       host.flags().hasOwnBroker ? [] : collectNotices(this.dependencies),
     ]);
     // A peer whose machine is off makes probing the brokers slow, so they are probed only if another cluster has connected.
     const brokers = host.callers?.().length ? await host.hearBrokers?.(this.#peerUrls()) : undefined;
-    const { refusal, restarts, changes = [] } = review(this.#reviewInput({ founders, notices, ...brokers }));
+    const { refusal, restarts, changes = [] } = review(this.#reviewInput({ initialMembers, notices, ...brokers }));
     if (refusal !== undefined) throw new StartRefusedError(refusal.reason, host.flags(), host.givenDir);
     if (restarts !== true) return;
     await this.#store(changes);
@@ -236,13 +236,13 @@ export class RivalClusterMonitor implements Disposable {
     const pendingNotices = collectNotices(this.dependencies);
     // Reading a broker's server info costs both members a TLS handshake. So a routine probe first finds out who answers over the open connections.
     const connected = isRoutine ? advertisedPeerUrls(this.#reviewInput({ notices: await pendingNotices })) : [];
-    const [notices, brokers, founders] = await Promise.all([
+    const [notices, brokers, initialMembers] = await Promise.all([
       pendingNotices,
       host.hearBrokers?.(this.#peerUrls(), connected),
       shouldQueryVoters ? this.#bootstrapPeers.ask() : undefined,
     ]);
     if (this.#isDisposed) return;
-    const input = this.#reviewInput({ notices, ...brokers, ...(founders && { founders }) });
+    const input = this.#reviewInput({ notices, ...brokers, ...(initialMembers && { initialMembers }) });
     await this.#reviewAndAct(input);
     if (shouldQueryVoters && !this.#isDisposed) this.#logLeaderless(input);
   }

@@ -2,8 +2,8 @@ import { seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
 import { Subjects } from "@quorate/wire";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
-import { Founders } from "../lifecycle/founders";
-import { serveFounding } from "./founding-subject";
+import { BootstrapPeers } from "../lifecycle/founders";
+import { serveBootstrapSubject } from "./founding-subject";
 
 const PROTOCOLS = ["founders", "healing", "sites", "witness", "handover"] as const;
 
@@ -14,14 +14,14 @@ function listening() {
   const [own, other] = [network.connect("own"), network.connect("other")];
   const heard: string[] = [];
   const subscriptions = PROTOCOLS.map((protocol) =>
-    serveFounding({ transport: own, subjects }, 1n, [protocol, textOf], (question, respond) => {
+    serveBootstrapSubject({ transport: own, subjects }, 1n, [protocol, textOf], (question, respond) => {
       heard.push(question);
       respond(utf8(protocol));
     }),
   );
   const ask = (text: string): string => {
     let outcome = "";
-    other.request(subjects.founding(1n), utf8(text), { timeoutMs: 100 }, (result) => {
+    other.request(subjects.bootstrap(1n), utf8(text), { timeoutMs: 100 }, (result) => {
       outcome = result.kind === "answer" ? textOf(result.payload) : result.kind;
     });
     clock.advance(200);
@@ -54,7 +54,7 @@ describe("the subject of initial members", () => {
   it("keeps the field names of an initial member's question, which other builds read", () => {
     const { heard, access } = listening();
     const respond = () => ({ kind: "begun", agreement: undefined, copy: undefined }) as const;
-    void new Founders({ self: 0xabn, others: () => [{ id: 1n, name: "m1" }], currentResponse: respond }, access).ask();
+    void new BootstrapPeers({ self: 0xabn, others: () => [{ id: 1n, name: "m1" }], currentResponse: respond }, access).ask();
     access.clock.advance(200);
     expect(heard).toEqual(['{"asker":"ab","hasBegun":true}']);
   });

@@ -1,4 +1,4 @@
-/** The dispatcher of the bootstrap subject, `Subjects.founding`. Several protocols share that subject. Their requests are JSON without a common tag, and members of 0.4.0 must understand them, so their fields tell them apart. */
+/** The dispatcher of the bootstrap subject, `Subjects.bootstrap`. Several protocols share that subject. Their requests are JSON without a common tag, and members of 0.4.0 must understand them, so their fields tell them apart. */
 import { utf8 } from "@quorate/base";
 import { jsonWithIds } from "@quorate/storage";
 import { requestOnce, type InboundMessage, type Subscription, type Transport } from "@quorate/transport";
@@ -18,13 +18,13 @@ const ANY_OBJECT = z.looseObject({});
 const DISPATCHERS = new WeakMap<Transport, Map<string, Dispatcher>>();
 
 /** Passes the well-formed requests of one protocol to `handle`. A response is sent as JSON, unless it is bytes already. */
-export function serveFounding<Request>(
+export function serveBootstrapSubject<Request>(
   { transport, subjects }: BrokerAccess,
   self: bigint,
   [protocol, decoder]: readonly [Protocol, Decoder<Request>],
   handle: (request: Request, respond: (content: object) => void) => void,
 ): Subscription {
-  const subject = subjects.founding(self);
+  const subject = subjects.bootstrap(self);
   const dispatchers = DISPATCHERS.getOrInsertComputed(transport, () => new Map());
   const dispatcher = dispatchers.getOrInsertComputed(subject, () => subscribe(transport, subject));
   const receive = ({ payload, reply }: InboundMessage): void => {
@@ -47,14 +47,14 @@ export function serveFounding<Request>(
  *
  * @returns The decoded response, or `undefined` if none comes in time or it is malformed.
  */
-export async function askFounding<Decoded>(
+export async function requestOnBootstrapSubject<Decoded>(
   { transport, subjects }: BrokerAccess,
   member: bigint,
   request: object,
   decoder: Decoder<Decoded>,
   withinMs: number,
 ): Promise<Decoded | undefined> {
-  const payload = await requestOnce(transport, subjects.founding(member), encode(request), withinMs);
+  const payload = await requestOnce(transport, subjects.bootstrap(member), encode(request), withinMs);
   return payload && decode(payload, decoder);
 }
 

@@ -19,7 +19,7 @@ import {
   type Subjects,
 } from "@quorate/wire";
 import * as z from "zod";
-import { askFounding, serveFounding } from "../messages/founding-subject";
+import { requestOnBootstrapSubject, serveBootstrapSubject } from "../messages/founding-subject";
 import { encodeResults, refusal } from "../messages/node-answers";
 import { ownChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { judgeFailover } from "./failover-rules";
@@ -127,7 +127,7 @@ export class SiteOrders {
   open(): void {
     const { view } = this.dependencies;
     const self = view().raft.memberId;
-    this.#subscription = serveFounding(this.dependencies, self, ["sites", SITE_QUERY], (query, respond) => {
+    this.#subscription = serveBootstrapSubject(this.dependencies, self, ["sites", SITE_QUERY], (query, respond) => {
       if (isSameCluster(query.cluster, this.lineage)) void this.#respondToQuery(query).then(respond);
     });
     this.applied(view().position);
@@ -219,7 +219,7 @@ export class SiteOrders {
     const { clusterId, mark } = this.lineage;
     const query: SiteQuery = { kind: "site", cluster: { clusterId, mark }, ...fields };
     if (member === this.dependencies.view().raft.memberId) return await this.#respondToQuery(query);
-    return await askFounding(this.dependencies, member, query, SITE_RESPONSE, withinMs);
+    return await requestOnBootstrapSubject(this.dependencies, member, query, SITE_RESPONSE, withinMs);
   }
 
   async #respondToQuery({ proposed, begin }: SiteQuery): Promise<SiteResponse> {

@@ -4,7 +4,7 @@ import { ID } from "@quorate/storage";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import * as z from "zod";
-import { askFounding, serveFounding } from "../messages/founding-subject";
+import { requestOnBootstrapSubject, serveBootstrapSubject } from "../messages/founding-subject";
 
 const WITNESS_QUERY = z.discriminatedUnion("kind", [
   /** Asks a voter to race for an object of a test. Without halves, it only looks for the object. */
@@ -44,7 +44,7 @@ export class WitnessMessages {
 
   open(): void {
     const { memberId, cluster } = this.options;
-    this.#subscription = serveFounding(this.dependencies, memberId, ["witness", ENVELOPE], (envelope, reply) => {
+    this.#subscription = serveBootstrapSubject(this.dependencies, memberId, ["witness", ENVELOPE], (envelope, reply) => {
       if (isSameCluster(envelope.cluster, cluster)) void this.dependencies.respond(envelope.question).then(reply);
     });
   }
@@ -65,6 +65,6 @@ export class WitnessMessages {
   ): Promise<WitnessResponse | undefined> {
     const { memberId, cluster } = this.options;
     if (member === memberId) return await this.dependencies.respond(question);
-    return await askFounding(this.dependencies, member, { cluster, question }, WITNESS_RESPONSE, withinMs);
+    return await requestOnBootstrapSubject(this.dependencies, member, { cluster, question }, WITNESS_RESPONSE, withinMs);
   }
 }

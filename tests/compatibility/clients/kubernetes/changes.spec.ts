@@ -157,7 +157,7 @@ async function compact(address: string, isSaved?: (revision: number) => Promise<
     await using owned = new AsyncDisposableStack();
     const directory = owned.use(await temporaryDirectory("planted")).path;
     const members = owned.use(await MemberCluster.plan({ members: 1 }));
-    members.startFounders();
+    members.startInitialMembers();
     const { address, dataDir } = members.planOf(await members.leader());
     const agent = new KeptProcess({
       command: [

@@ -47,7 +47,7 @@ interface Resource {
 
   beforeAll(async () => {
     const members = owned.use(await MemberCluster.plan({ members: 1 }));
-    members.startFounders();
+    members.startInitialMembers();
     const { address } = members.planOf(await members.leader());
     store = owned.adopt(new EtcdClient({ address }), (client) => client.close());
     const options = { endpoints: [[`http://${address}`]], flags: SERVER_FLAGS, hasControllers: false };

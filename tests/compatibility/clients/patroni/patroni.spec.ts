@@ -124,7 +124,7 @@ async function twoSites(
   const members = stack.use(
     await MemberCluster.plan({ members: 2, flags: [`--witness=file://${witness.path}`, ...flags] }),
   );
-  members.startFounders();
+  members.startInitialMembers();
   await untilWitnessOpen(members);
   await enableUsers(members.plans[0]!.address, "/service/");
   const nodes = await Promise.all(

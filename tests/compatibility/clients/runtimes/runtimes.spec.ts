@@ -56,7 +56,7 @@ const RUNTIMES: readonly (readonly [string, CommandLine])[] = [
     const cluster = stack.use(
       await MemberCluster.plan({ members: 1, certificates, natsScheme: "tls", flags }),
     );
-    cluster.startFounders();
+    cluster.startInitialMembers();
     await cluster.leader();
     const servers = cluster.planOf("m1").natsUrl;
     options = JSON.stringify({

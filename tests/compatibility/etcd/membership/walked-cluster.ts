@@ -76,14 +76,14 @@ export class WalkedCluster implements AsyncDisposable {
   /** Starts a cluster of one member. */
   async found(): Promise<void> {
     const member = await this.#plan(await this.#freeUrl());
-    const founder = { ...member, initialFlags: [`--initial-cluster=${member.name}=${member.peerUrl}`] };
-    this.members = [founder];
-    this.start(founder);
+    const initialMember = { ...member, initialFlags: [`--initial-cluster=${member.name}=${member.peerUrl}`] };
+    this.members = [initialMember];
+    this.start(initialMember);
     await this.write();
-    founder.id = (await this.#listed(founder))[0]!.split(" ")[0]!;
+    initialMember.id = (await this.#listed(initialMember))[0]!.split(" ")[0]!;
     if (!this.options.hasUsers) return;
-    await eventually("users to be possible", WAIT, () => this.#output(founder, "user", "add", ROOT));
-    await this.#output(founder, "auth", "enable");
+    await eventually("users to be possible", WAIT, () => this.#output(initialMember, "user", "add", ROOT));
+    await this.#output(initialMember, "auth", "enable");
     this.#login = ["--user", ROOT];
   }
 

@@ -67,7 +67,7 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
   }
 
   get members(): readonly string[] {
-    return this.plan.founders;
+    return this.plan.initialMembers;
   }
 
   /** The directory with all data directories and logs. */

@@ -31,7 +31,7 @@ export function compaction(context: Scene): Nemesis {
 
 /** Adds a learner, promotes it if possible, then removes it and ends its process. */
 export function membership({ cluster }: Scene): Nemesis {
-  const founders = new Set(cluster.processes.flatMap(({ memberId }) => memberId ?? []));
+  const initialMembers = new Set(cluster.processes.flatMap(({ memberId }) => memberId ?? []));
   let joining: Promise<unknown> = Promise.resolve();
   return {
     async start() {
@@ -52,7 +52,7 @@ export function membership({ cluster }: Scene): Nemesis {
           { withinMs: SETTLED_WITHIN_MS, everyMs: 200 },
           async () => {
             const { members } = await client.memberList();
-            const others = members.filter(({ ID }) => !founders.has(BigInt(String(ID)).toString(16)));
+            const others = members.filter(({ ID }) => !initialMembers.has(BigInt(String(ID)).toString(16)));
             for (const { ID } of others) await client.call(etcdMethods.memberRemove, { ID: ID ?? 0 });
             return others.length === 0;
           },

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import Ajv from "ajv";
 import { parseAgentOptions } from "@quorate/backup-agent";
 import { parseGatewayOptions } from "@quorate/kv-gateway";
-import { parseInitialCluster, type Founder } from "@quorate/member-folder";
+import { parseInitialCluster, type InitialMember } from "@quorate/member-folder";
 import { storeOptionsOf } from "@quorate/raft-node";
 import { parseFanoutOptions } from "@quorate/watch-fanout";
 
@@ -258,7 +258,7 @@ describe("the members of the chart", () => {
     const five = settingsOf({ ...SECURE, members: { replicas: 5 } });
     const told = Object.values(five).map((text) => ({
       state: /^initial-cluster-state: (.*)$/m.exec(text)![1]!,
-      names: parseInitialCluster(/^initial-cluster: (.*)$/m.exec(text)![1]!).map(({ name }: Founder) => name),
+      names: parseInitialCluster(/^initial-cluster: (.*)$/m.exec(text)![1]!).map(({ name }: InitialMember) => name),
     }));
     const names = Object.keys(five).map((file) => file.replace(".yaml", ""));
     expect(told).toEqual([

@@ -132,7 +132,7 @@ describe("the topology services", () => {
       members: { settings: { "election-timeout": 700 } },
     };
     const files = renderChart(values).find(({ metadata }) => metadata.name.endsWith("-settings"))!.data!;
-    const [founder, joiner] = ["demo-quorate-2", "demo-quorate-3"].map((pod) => {
+    const [initialMember, joiner] = ["demo-quorate-2", "demo-quorate-3"].map((pod) => {
       const { command, environment } = startOf(containerOf(values, "raft-node"), pod);
       const lines = execFileSync("/bin/sh", ["-aec", `${files[`${pod}.env`]} env`], {
         env: environment,
@@ -145,7 +145,7 @@ describe("the topology services", () => {
       return parseNodeOptions(command.slice(command.indexOf("raft-node") + 1), Object.fromEntries(variables));
     });
     const both = { autoHeal: true, electionTimeoutMs: 700, dataDir: "/data/quorate/member" };
-    expect(founder).toMatchObject({ ...both, initialClusterState: "new", initialBackupFrom: target });
+    expect(initialMember).toMatchObject({ ...both, initialClusterState: "new", initialBackupFrom: target });
     expect(joiner).toMatchObject({ ...both, initialClusterState: "existing", requestedRole: "voter" });
   });
 

@@ -12,9 +12,9 @@ import { fenceOffEtcd } from "@quorate/member";
 import {
   writeMember,
   foundedClusterId,
-  founderId,
+  initialMemberId,
   parseInitialCluster,
-  foundersOf,
+  withInitialMemberIds,
 } from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
 import { countOf } from "../../terminal/whole-number";
@@ -65,19 +65,19 @@ function memberLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
   const newToken = (): string => `restored-${randomBytes(4).toString("hex")}`;
   const token = clusterName("--initial-cluster-token", flags.initialClusterToken ?? newToken());
   const advertised = advertisedPeerUrls(name, flags);
-  const founders = parseInitialCluster(
+  const initialMembers = parseInitialCluster(
     flags.initialCluster ?? advertised.map((url) => `${name}=${url}`).join(),
   );
-  const ownMember = founders.find((founder) => founder.name === name);
+  const ownMember = initialMembers.find((initialMember) => initialMember.name === name);
   if (ownMember === undefined) throw usageError(`--initial-cluster does not name ${name}, which is --name`);
   if (ownMember.peerUrls.join() !== advertised.join())
     throw usageError(
       `--initial-cluster has ${ownMember.peerUrls.join()} for ${name}, but --initial-advertise-peer-urls is ${advertised.join()}`,
     );
-  const members = foundersOf(founders, token);
-  const memberId = founderId(ownMember.peerUrls, token);
+  const members = withInitialMemberIds(initialMembers, token);
+  const memberId = initialMemberId(ownMember.peerUrls, token);
   const clusterId = chooseId(token, foundedClusterId(members.map(({ id }) => id)));
-  const peers = founders.filter((founder) => founder !== ownMember).flatMap(({ peerUrls }) => peerUrls);
+  const peers = initialMembers.filter((initialMember) => initialMember !== ownMember).flatMap(({ peerUrls }) => peerUrls);
   return {
     cluster: token,
     clusterId,
@@ -122,7 +122,7 @@ function memberStartCommand(name: string, dataDir: string, advertised: readonly 
 function advertisedPeerUrls(name: string, { initialAdvertisePeerUrls, initialCluster }: RestoreFlags): string[] {
   if (initialAdvertisePeerUrls !== undefined) return initialAdvertisePeerUrls.split(",").sort();
   const ownMember = parseInitialCluster(initialCluster ?? `${name}=${PEER_URL_DEFAULT}`).find(
-    (founder) => founder.name === name,
+    (initialMember) => initialMember.name === name,
   );
   return [...(ownMember?.peerUrls ?? [])];
 }

@@ -23,11 +23,11 @@ export async function stageInitialBackup(
   const location = placeOfInitialBackup(options);
   const { id } = location;
   // The brokers' addresses may differ between initial members, but all must restore the same list.
-  const members = options.initialCluster.map((founder) => ({ peerUrls: [], ...founder }));
+  const members = options.initialCluster.map((initialMember) => ({ peerUrls: [], ...initialMember }));
   // Initial members with another backup or other directories get another cluster id, so their logs never mix with this one. If the flags give the id, the cluster's nonce does that, which comes from `source`.
   const clusterId = givenIds?.clusterId ?? foundedClusterId([agreement!.clusterId], new Map([[0n, id]]));
   const source = givenIds === undefined ? id : `${id} ${lineageMarkOf(agreement!.directories)}`;
-  const memberId = givenIds?.memberId ?? members.find((founder) => founder.name === name)!.id;
+  const memberId = givenIds?.memberId ?? members.find((initialMember) => initialMember.name === name)!.id;
   const identity: Identity = { name, memberId, clusterId, cluster, peers, origin: "founder", hasRun: true };
   await using backup = await openBackup(location, (text) => logger.warn(text));
   const jumpAbove = options.keepRevisions === true ? undefined : highestRevisionIn(backup.manifests);

@@ -76,7 +76,7 @@ export async function restoreMembers(
     revision,
     expected,
     access,
-    founding: { clusterId, members, seed, bumpRevision, jumpAbove },
+    bootstrap: { clusterId, members, seed, bumpRevision, jumpAbove },
     ...(progress && { progress }),
   });
   for (const { directory } of others) await copyState(first.directory, directory);

@@ -86,7 +86,7 @@ export class Cluster implements AsyncDisposable {
 
 async function startMember(owned: AsyncDisposableStack): Promise<string> {
   const members = owned.use(await MemberCluster.plan({ members: 1 }));
-  members.startFounders();
+  members.startInitialMembers();
   return members.planOf(await members.leader()).address;
 }
 
