@@ -109,8 +109,8 @@ it("an empty, half-written or missing file leaves the last secret in use, and is
   const [old, next] = [withKey(), withKey()];
   write(old.secret);
   await start(old.config);
-  for (const damage of [() => write(""), () => write(next.secret.slice(0, 30)), () => rmSync(at("secret"))]) {
-    damage();
+  for (const corrupt of [() => write(""), () => write(next.secret.slice(0, 30)), () => rmSync(at("secret"))]) {
+    corrupt();
     await broker.restart();
     expect(await respondedAt()).toBe(old.login);
   }

@@ -60,7 +60,7 @@ class DiskStallScenario {
           subjects,
           applied: () => undefined,
           spaceAlarm: () => undefined,
-          damaged: () => undefined,
+          corrupt: () => undefined,
         },
       );
     });

@@ -8,7 +8,7 @@ import {
   type ScheduleItem,
   type Victim,
 } from "./schedule";
-import { drawDamageScenario, drawWitnessFaults, type WITNESS_FAULTS } from "./draw-witness-faults";
+import { generateDataLossScenario, drawWitnessFaults, type WITNESS_FAULTS } from "./draw-witness-faults";
 import { OPERATOR_ACTIONS } from "./simulated-operator";
 import { streamOf } from "./streams";
 import { drawScenario } from "./scenarios";
@@ -110,7 +110,7 @@ const FREQUENT_FAULT_KINDS: readonly RandomFaultKind[] = ["crash", "crash", "cra
 /** Generates all events of a seed: the kinds of faults, their times, targets and lengths, and the operators' actions. */
 export function drawSchedule(seed: number, options: ScheduleOptions): Schedule {
   const { hasWitness = false, losesLogs, endMs } = options;
-  const dataLossScenario = hasWitness && losesLogs ? drawDamageScenario(streamOf(seed, "damage"), endMs) : undefined;
+  const dataLossScenario = hasWitness && losesLogs ? generateDataLossScenario(streamOf(seed, "damage"), endMs) : undefined;
   const items: ScheduleItem[] = [
     ...(dataLossScenario ?? drawScenario(seed, options) ?? generateFaults(streamOf(seed, "faults"), options)),
     ...generateOperations(streamOf(seed, "operations"), options),

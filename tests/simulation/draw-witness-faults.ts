@@ -37,7 +37,7 @@ export function drawWitnessFaults(prng: Prng, endMs: number): ScheduleItem[] {
 }
 
 /** Generates a scenario in which a disk loses data and half of the voters are lost. Among random faults that hardly happens, because a disk may lose data only while the cluster has fault tolerance. Returns `undefined` for most seeds. */
-export function drawDamageScenario(prng: Prng, endMs: number): ScheduleItem[] | undefined {
+export function generateDataLossScenario(prng: Prng, endMs: number): ScheduleItem[] | undefined {
   if (!randomChance(prng, 0.25)) return undefined;
   const items: ScheduleItem[] = [];
   const add = (atMs: number, forMs: number, fault: Fault): void => {

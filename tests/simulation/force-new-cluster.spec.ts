@@ -41,7 +41,7 @@ describe("a new cluster from the leader of a lost one", () => {
           mixesBuilds: false,
           strictAnchor: false,
         } as const;
-        const ignore = { applied: () => undefined, spaceAlarm: () => undefined, damaged: () => undefined };
+        const ignore = { applied: () => undefined, spaceAlarm: () => undefined, corrupt: () => undefined };
         return new SimulatedMember(options, { time, prng, network, subjects, ...ignore });
       });
       const clientOf = (number: number, cluster: string): SimulatedClient => {

@@ -248,8 +248,8 @@ export class HealingCluster {
         },
         quorums: this.#quorums,
         spaceAlarm: () => undefined,
-        damaged: (damaged, why) => {
-          throw new HistoryViolation(`${damaged.name} differs: ${why}`);
+        corrupt: (corrupt, why) => {
+          throw new HistoryViolation(`${corrupt.name} differs: ${why}`);
         },
       },
     );

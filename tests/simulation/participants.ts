@@ -234,7 +234,7 @@ export class Participants {
         committed,
         spaceAlarm,
         quorums,
-        damaged: (member, why) => {
+        corrupt: (member, why) => {
           throw new HistoryViolation(`${member.name} was reported as damaged: ${why}`);
         },
       },

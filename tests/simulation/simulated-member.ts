@@ -62,7 +62,7 @@ export interface SimulatedMemberDependencies {
   /** Checks the messages that it sends and receives. */
   readonly quorums?: QuorumChecker | undefined;
   /** Called when the other members have found that its state is wrong. */
-  readonly damaged: (member: SimulatedMember, why: string) => void;
+  readonly corrupt: (member: SimulatedMember, why: string) => void;
   /** Records the rare states that it reaches. */
   readonly marks?: Marks;
 }
@@ -394,7 +394,7 @@ export class SimulatedMember implements CheckedMember {
         reported: (report) => this.#reported(start.state, report),
         removed: () => this.#retire(),
         outdated: () => this.#onOutdated(),
-        damaged: (why) => this.dependencies.damaged(this, why),
+        corrupt: (why) => this.dependencies.corrupt(this, why),
       },
     );
     process.start();

@@ -65,7 +65,7 @@ export interface SimulatedProcessDependencies {
   readonly reported: (report: ApplierReport) => void;
   readonly removed: () => void;
   readonly outdated: () => void;
-  readonly damaged: (why: string) => void;
+  readonly corrupt: (why: string) => void;
 }
 
 /** The actors of one process of a raft-node, with simulated threads. */
@@ -269,7 +269,7 @@ export class SimulatedProcess {
     const { options } = this;
     const wiring = options.wire?.(start, () => this.node);
     const { memberId, name, configuration, limits = LARGE_LIMITS } = options;
-    const { prng, subjects, connect, durability, removed, outdated, damaged } = this.dependencies;
+    const { prng, subjects, connect, durability, removed, outdated, corrupt } = this.dependencies;
     const { incarnation, hardState, promised } = decision;
     const self = { id: memberId, name, peerUrls: [], clientUrls: [], role: "voter" as const };
     return new RaftNode(
@@ -335,7 +335,7 @@ export class SimulatedProcess {
         condition: state.stateMachine.condition,
         removed,
         outdated,
-        damaged,
+        onCorrupt: corrupt,
         ...wiring?.dependencies,
       },
     );

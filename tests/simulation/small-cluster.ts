@@ -59,7 +59,7 @@ export class SmallCluster {
             subjects,
             applied: () => undefined,
             spaceAlarm: () => undefined,
-            damaged: (member, why) => this.#fence(member, why),
+            corrupt: (member, why) => this.#fence(member, why),
           },
         ),
     );
@@ -153,6 +153,6 @@ export class SmallCluster {
   #fence(member: SimulatedMember, why: string): void {
     if (this.fenced.has(member)) return;
     this.fenced.set(member, why);
-    void member.node!.leaveDamaged(why, 1000).then(() => member.crash(false));
+    void member.node!.leaveAfterCorruption(why, 1000).then(() => member.crash(false));
   }
 }

@@ -4,7 +4,7 @@ import { MemoryBlobStore } from "../testing/memory-blob-store";
 import { BackupKey } from "./backup-key";
 import { BackupRepository } from "./backup-repository";
 import { CHUNK_BYTES_MAX } from "./data-file";
-import { BackupDamagedError, BackupFormatError, BackupKeyError, NoSuchBackupError } from "./errors";
+import { BackupCorruptError, BackupFormatError, BackupKeyError, NoSuchBackupError } from "./errors";
 import type { Manifest } from "./manifest";
 import { endOf, headOf, NOON } from "../testing/sample-backups";
 
@@ -105,14 +105,14 @@ describe.each([
     for (let cut = 1; cut < bytes; cut += 1) {
       const copy = await build(key, [Buffer.alloc(3000, "abc"), Buffer.alloc(50)]);
       copy.store.tamper(copy.data, (whole) => whole.subarray(0, whole.length - Math.min(cut, whole.length)));
-      await expect(readAll(copy.repository, copy.manifest)).rejects.toThrow(BackupDamagedError);
+      await expect(readAll(copy.repository, copy.manifest)).rejects.toThrow(BackupCorruptError);
     }
   });
 
   it("refuses data after the end", async () => {
     const { store, repository, manifest, data } = await build(key);
     store.tamper(data, (whole) => Buffer.concat([whole, Buffer.from([0])]));
-    await expect(readAll(repository, manifest)).rejects.toThrow(BackupDamagedError);
+    await expect(readAll(repository, manifest)).rejects.toThrow(BackupCorruptError);
   });
 
   it("refuses the data of another backup", async () => {
@@ -123,7 +123,7 @@ describe.each([
       () => endOf(),
     );
     store.tamper(data, () => Buffer.from("x"));
-    await expect(readAll(repository, manifest)).rejects.toThrow(BackupDamagedError);
+    await expect(readAll(repository, manifest)).rejects.toThrow(BackupCorruptError);
     let bytes: Uint8Array = Buffer.alloc(0);
     store.tamper(`north/${other.id}/data`, (whole) => (bytes = whole));
     store.tamper(data, () => bytes);
@@ -352,7 +352,7 @@ describe("BackupRepository", () => {
       store.tamper(`north/${head.id}/data`, (whole) => flipped(whole, 200));
       return endOf();
     });
-    await expect(failing).rejects.toThrow(BackupDamagedError);
+    await expect(failing).rejects.toThrow(BackupCorruptError);
     expect((await repository.list()).manifests).toEqual([]);
   });
 

@@ -7,7 +7,7 @@ import { listBackups, type ListedBackup, type PartSizes } from "./backup-listing
 import { ID_PREFIXES, partsOfName, type Part } from "./backup-names";
 import { decodeData, encodeData } from "./data-file";
 import {
-  BackupDamagedError,
+  BackupCorruptError,
   BackupFormatError,
   BackupKeyError,
   BackupRemovedError,
@@ -55,7 +55,7 @@ export interface RepositoryProgress {
 /** A backup of which a part can't be used. */
 export interface RepositoryProblem<B extends BackupRecord = Manifest> {
   readonly id: string;
-  readonly error: BackupDamagedError | BackupFormatError | BackupKeyError | BackupUnreadableError;
+  readonly error: BackupCorruptError | BackupFormatError | BackupKeyError | BackupUnreadableError;
   /** The backup's manifest, if that is intact and the problem is in the data. */
   readonly manifest?: B | undefined;
   /** The manifest of a backup that is encrypted with another key. It can't be authenticated, so it may cause a warning, but never a restore or a removal. */
@@ -137,7 +137,7 @@ export class BackupRepository {
     progress: (progress: RepositoryProgress) => void = () => undefined,
   ): Promise<Manifest> {
     const { id } = head;
-    if (!ID_PREFIXES.includes(id[0]!)) throw new BackupDamagedError(id, "the clock is past the year 2999");
+    if (!ID_PREFIXES.includes(id[0]!)) throw new BackupCorruptError(id, "the clock is past the year 2999");
     if (!(awaitsMerge ?? head.isUrgent))
       return await this.#write({ ...head, path: undefined }, chunks, end, progress);
     return await this.#segmentDirectories.add(head, (path) =>
@@ -171,7 +171,7 @@ export class BackupRepository {
     };
     // Decodes the manifest like `list`, so that an invalid one is never written.
     const encoded = encodeManifest(manifest, key);
-    if (encoded.length > MANIFEST_BYTES_MAX) throw new BackupDamagedError(id, "its manifest is too large");
+    if (encoded.length > MANIFEST_BYTES_MAX) throw new BackupCorruptError(id, "its manifest is too large");
     decodeManifest(id, encoded, key);
     if (!isUrgent || counted.bytes > URGENT_BYTES_MAX)
       await this.verify(manifest, (bytes) => progress({ phase: "verify", bytes }));
@@ -313,7 +313,7 @@ export class BackupRepository {
     );
     yield* decodeData({ id, key }, counted);
     if (counted.bytes !== data.bytes || counted.sha256 !== data.sha256)
-      throw new BackupDamagedError(id, "its data doesn't match its manifest");
+      throw new BackupCorruptError(id, "its data doesn't match its manifest");
   }
 
   /**
@@ -425,7 +425,7 @@ export class BackupRepository {
         : {};
     } catch (error) {
       if (error instanceof BackupUnreadableError) return { problem: { id, error } };
-      if (error instanceof BlobMissingError || error instanceof BackupDamagedError) return {};
+      if (error instanceof BlobMissingError || error instanceof BackupCorruptError) return {};
       throw error;
     }
   }
@@ -437,9 +437,9 @@ export class BackupRepository {
    */
   async #checkData(manifest: Manifest, { data }: ListedBackup): Promise<void> {
     const { id, data: written } = manifest;
-    if (data === undefined) throw new BackupDamagedError(id, "its data are missing");
+    if (data === undefined) throw new BackupCorruptError(id, "its data are missing");
     if (data.bytes !== written.bytes)
-      throw new BackupDamagedError(id, `its data have ${data.bytes} bytes instead of ${written.bytes}`);
+      throw new BackupCorruptError(id, `its data have ${data.bytes} bytes instead of ${written.bytes}`);
     if (data.mayBeUnreadable === true) for await (const _bytes of this.#readData(manifest)) return;
   }
 
@@ -452,7 +452,7 @@ export class BackupRepository {
     let bytes = 0;
     for await (const chunk of this.#readBlob(backup, part)) {
       bytes += chunk.length;
-      if (bytes > MANIFEST_BYTES_MAX) throw new BackupDamagedError(backup.id, `its ${part} is too large`);
+      if (bytes > MANIFEST_BYTES_MAX) throw new BackupCorruptError(backup.id, `its ${part} is too large`);
       chunks.push(chunk);
     }
     return Buffer.concat(chunks);
@@ -462,7 +462,7 @@ export class BackupRepository {
     const { id, path = id } = backup;
     const manifest = decodeManifest(id, await this.#readSmallBlob(backup, "manifest"), this.key, wantsTimestamps);
     if (manifest.cluster !== this.options.cluster)
-      throw new BackupDamagedError(id, `it is of the cluster "${manifest.cluster}"`);
+      throw new BackupCorruptError(id, `it is of the cluster "${manifest.cluster}"`);
     return { ...manifest, path: path === id ? undefined : path };
   }
 
@@ -472,7 +472,7 @@ export class BackupRepository {
     } catch (error) {
       if (!(error instanceof BlobMissingError)) throw error;
       if (backup.stream && !(await this.has(backup))) throw new BackupRemovedError(backup.id);
-      throw new BackupDamagedError(backup.id, "its data are missing", error);
+      throw new BackupCorruptError(backup.id, "its data are missing", error);
     }
   }
 
@@ -508,7 +508,7 @@ class HashingStream implements AsyncIterable<Uint8Array> {
     for await (const chunk of this.content) {
       this.bytes += chunk.length;
       if (this.bytes > this.bytesMax)
-        throw new BackupDamagedError(this.id, "there are more data than its manifest means");
+        throw new BackupCorruptError(this.id, "there are more data than its manifest means");
       this.#hash.update(chunk);
       yield chunk;
       this.progress(this.bytes);
@@ -518,7 +518,7 @@ class HashingStream implements AsyncIterable<Uint8Array> {
 
 function isBackupProblem(error: unknown): error is RepositoryProblem["error"] {
   return (
-    error instanceof BackupDamagedError ||
+    error instanceof BackupCorruptError ||
     error instanceof BackupFormatError ||
     error instanceof BackupKeyError ||
     error instanceof BackupUnreadableError

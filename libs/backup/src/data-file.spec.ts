@@ -3,7 +3,7 @@ import { zstdCompressSync } from "node:zlib";
 import * as fc from "fast-check";
 import { BackupKey } from "./backup-key";
 import { decodeData, encodeData } from "./data-file";
-import { BackupDamagedError, BackupFormatError, BackupKeyError } from "./errors";
+import { BackupCorruptError, BackupFormatError, BackupKeyError } from "./errors";
 
 const KEY = new BackupKey(Buffer.alloc(32, 1));
 const ID = "20261123t120000z-10-full-00000001";
@@ -95,12 +95,12 @@ describe.each([
     ["the end of another backup", (parts, others) => [...parts.slice(0, -1), others.at(-1)!]],
     ["frames after the end", (parts) => [...parts, parts[1]!]],
     ["another kind of end", (parts) => parts.with(-1, Buffer.from(parts.at(-1)!).fill(1, 0, 1))],
-  ])("is refused with %s", async (__, damage) => {
+  ])("is refused with %s", async (__, corrupted) => {
     const parts = partsOf(await encoded(ID, key));
     const others = partsOf(await encoded(OTHER_ID, key));
     expect(parts).toHaveLength(7);
-    const damaged = damage(parts, others);
-    await expect(decoded(Buffer.concat(damaged), key)).rejects.toThrow(BackupDamagedError);
+    const corrupt = corrupted(parts, others);
+    await expect(decoded(Buffer.concat(corrupt), key)).rejects.toThrow(BackupCorruptError);
   });
 
   it("is refused if it ends after any frame", async () => {
@@ -157,7 +157,7 @@ describe.each([
     expect(closed).toBe(1);
     const changed = Buffer.from(file);
     changed[HEAD_BYTES + 20]! ^= 1;
-    await expect(gathered(decodeData({ id: ID, key }, source(changed)))).rejects.toThrow(BackupDamagedError);
+    await expect(gathered(decodeData({ id: ID, key }, source(changed)))).rejects.toThrow(BackupCorruptError);
     expect(closed).toBe(2);
     for await (const __ of decodeData({ id: ID, key }, source(file))) break;
     expect(closed).toBe(3);
@@ -192,7 +192,7 @@ describe("the data of a backup", () => {
             () => undefined,
             (error: unknown) => error,
           );
-          const isDeclared = [BackupDamagedError, BackupFormatError, BackupKeyError].some(
+          const isDeclared = [BackupCorruptError, BackupFormatError, BackupKeyError].some(
             (declared) => failure instanceof declared,
           );
           if (failure !== undefined || (!isChained && !file.equals(whole))) expect(isDeclared).toBe(true);
@@ -249,7 +249,7 @@ describe("the data of a backup", () => {
   ])("is refused with a frame that %s", async (_, bad, why) => {
     const [head] = partsOf(await encoded(ID, undefined));
     const reading = decoded(rechained([head!, bad]), undefined);
-    await expect(reading).rejects.toThrow(BackupDamagedError);
+    await expect(reading).rejects.toThrow(BackupCorruptError);
     await expect(reading).rejects.toThrow(why);
   });
 });

@@ -2,7 +2,7 @@ import { createCipheriv, createDecipheriv, createHash, randomBytes, timingSafeEq
 import { promisify } from "node:util";
 import { constants, zstdCompress, zstdDecompress } from "node:zlib";
 import type { BackupKey } from "./backup-key";
-import { BackupDamagedError, BackupFormatError, BackupKeyError } from "./errors";
+import { BackupCorruptError, BackupFormatError, BackupKeyError } from "./errors";
 import { overlapped } from "./overlapped";
 
 /*
@@ -125,9 +125,9 @@ async function decompressFrame(id: string, { kind, plainBytes, packed }: Compres
     });
     if (plain.length === plainBytes) return { kind, plain };
   } catch (error) {
-    throw new BackupDamagedError(id, "a frame of its data cannot be unpacked", error);
+    throw new BackupCorruptError(id, "a frame of its data cannot be unpacked", error);
   }
-  throw new BackupDamagedError(id, "a frame of its data has another size");
+  throw new BackupCorruptError(id, "a frame of its data has another size");
 }
 
 /**
@@ -146,7 +146,7 @@ export async function* decodeData(
   await using reader = new ExactReader(content);
   const take = async (bytes: number): Promise<Buffer> => {
     const taken = await reader.take(bytes);
-    if (taken === undefined) throw new BackupDamagedError(id, "its data are cut short");
+    if (taken === undefined) throw new BackupCorruptError(id, "its data are cut short");
     return taken;
   };
   const { head, salt } = await readHead(options, take);
@@ -160,15 +160,15 @@ export async function* decodeData(
         plain.length === END_BYTES &&
         plain.readBigUInt64BE(0) === frames &&
         plain.readBigUInt64BE(8) === bytes;
-      if (!totalsMatch) throw new BackupDamagedError(id, "its data do not hold what their end says");
+      if (!totalsMatch) throw new BackupCorruptError(id, "its data do not hold what their end says");
       if ((await reader.take(1)) !== undefined)
-        throw new BackupDamagedError(id, "something follows the end of its data");
+        throw new BackupCorruptError(id, "something follows the end of its data");
       return;
     }
     frames += 1n;
     for (let offset = 0; offset < frame.plain.length;) {
       const end = offset + 4 <= frame.plain.length ? offset + 4 + frame.plain.readUInt32BE(offset) : Infinity;
-      if (end > frame.plain.length) throw new BackupDamagedError(id, "a frame of its data is invalid");
+      if (end > frame.plain.length) throw new BackupCorruptError(id, "a frame of its data is invalid");
       bytes += BigInt(end - offset - 4);
       yield frame.plain.subarray(offset + 4, end);
       offset = end;
@@ -193,7 +193,7 @@ async function readHead(
 ): Promise<{ head: Buffer; salt: Buffer }> {
   const start = await take(MAGIC.length + 2 + SALT_BYTES + 1);
   if (!start.subarray(0, MAGIC.length).equals(MAGIC))
-    throw new BackupDamagedError(id, "its data are not those of a backup");
+    throw new BackupCorruptError(id, "its data are not those of a backup");
   const format = start[MAGIC.length]!;
   if (format !== FORMAT) throw new BackupFormatError(id, format);
   const isEncrypted = start[MAGIC.length + 1] === 1;
@@ -204,7 +204,7 @@ async function readHead(
   const salt = start.subarray(MAGIC.length + 2, MAGIC.length + 2 + SALT_BYTES);
   const name = await take(start.at(-1)!);
   if (name.toString("latin1") !== id)
-    throw new BackupDamagedError(id, `its data are those of ${JSON.stringify(name.toString("latin1"))}`);
+    throw new BackupCorruptError(id, `its data are those of ${JSON.stringify(name.toString("latin1"))}`);
   return { head: Buffer.concat([start, name]), salt };
 }
 
@@ -245,12 +245,12 @@ class Sealer {
       plainBytes > PLAIN_BYTES_MAX ||
       sealedBytes > compressedBytesMax(plainBytes)
     )
-      throw new BackupDamagedError(id, "a frame of its data is invalid");
+      throw new BackupCorruptError(id, "a frame of its data is invalid");
     const sealed = await take(sealedBytes);
     const chain = await take(HASH_BYTES);
     const number = this.#frameNumber;
     this.#advance(head, sealed);
-    if (!timingSafeEqual(chain, this.#chainHash)) throw new BackupDamagedError(id, "its data were changed");
+    if (!timingSafeEqual(chain, this.#chainHash)) throw new BackupCorruptError(id, "its data were changed");
     const packed = this.key === undefined ? sealed : this.#decrypt(id, this.key, kind, sealed, number);
     return { kind, plainBytes, packed };
   }
@@ -267,7 +267,7 @@ class Sealer {
   }
 
   #decrypt(id: string, key: Uint8Array, kind: number, sealed: Uint8Array, number: bigint): Buffer {
-    if (sealed.length < TAG_BYTES) throw new BackupDamagedError(id, "a frame of its data is invalid");
+    if (sealed.length < TAG_BYTES) throw new BackupCorruptError(id, "a frame of its data is invalid");
     const decipher = createDecipheriv("aes-256-gcm", key, nonce(number), { authTagLength: TAG_BYTES });
     decipher.setAAD(this.#additionalData(kind, number));
     decipher.setAuthTag(sealed.subarray(sealed.length - TAG_BYTES));

@@ -1,5 +1,5 @@
 /** A backup is truncated, changed, or mixed up with another one. */
-export class BackupDamagedError extends Error {
+export class BackupCorruptError extends Error {
   override readonly name = "BackupDamagedError";
   readonly code = "backup-damaged";
 

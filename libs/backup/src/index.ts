@@ -19,7 +19,7 @@ export {
 } from "./chain";
 export { decodeData, encodeData } from "./data-file";
 export {
-  BackupDamagedError,
+  BackupCorruptError,
   BackupFormatError,
   BackupKeyError,
   BackupRemovedError,

@@ -1,6 +1,6 @@
 import { asError, pause, systemClock, type Clock } from "@quorate/base";
 import type { BackupRepository, RepositoryProblem } from "./backup-repository";
-import { BackupDamagedError, BackupUnreadableError } from "./errors";
+import { BackupCorruptError, BackupUnreadableError } from "./errors";
 import { inParallel } from "./in-parallel";
 import type { Manifest } from "./manifest";
 import { needsMarks } from "./needed-marks";
@@ -74,7 +74,7 @@ export async function readJudged<T>(
   try {
     return await work(plan);
   } catch (error) {
-    if (!(error instanceof BackupDamagedError || error instanceof BackupUnreadableError)) throw error;
+    if (!(error instanceof BackupCorruptError || error instanceof BackupUnreadableError)) throw error;
     const manifest = plan.point.chain.find(({ id }) => id === error.backup);
     if (manifest === undefined) throw error;
     const problem = { id: manifest.id, error, manifest };

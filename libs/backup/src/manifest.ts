@@ -1,7 +1,7 @@
 import { hexId, parseHexId } from "@quorate/base";
 import * as z from "zod";
 import type { BackupKey } from "./backup-key";
-import { BackupDamagedError, BackupFormatError, BackupKeyError } from "./errors";
+import { BackupCorruptError, BackupFormatError, BackupKeyError } from "./errors";
 import { HISTORY_FIELDS, type BackupLineage } from "./lineage";
 import { upgradeManifest, type HistoryLabel } from "./migrations/upgrade-manifest";
 import { coarseMarks, PACKED_MARK_LENGTH, packMarks, unpackMarks, type RevisionMark } from "./packed-marks";
@@ -182,7 +182,7 @@ export function decodeManifest(
 ): Manifest {
   const text = Buffer.from(bytes).toString("utf8");
   const newlineIndex = text.indexOf("\n");
-  if (newlineIndex < 0 || !text.endsWith("\n")) throw new BackupDamagedError(name, "its manifest is cut short");
+  if (newlineIndex < 0 || !text.endsWith("\n")) throw new BackupCorruptError(name, "its manifest is cut short");
   const body = text.slice(0, newlineIndex);
   const { steps, ...manifest } = parse(name, body);
   const { encryption } = manifest;
@@ -190,8 +190,8 @@ export function decodeManifest(
   if (encryption === undefined && key !== undefined) throw notEncrypted(name);
   const canAuthenticate = encryption === undefined || key !== undefined;
   if (canAuthenticate && !isSealed(body, text.slice(newlineIndex + 1, -1), keyOf(manifest, key)))
-    throw new BackupDamagedError(name, "its manifest was changed");
-  if (manifest.id !== name) throw new BackupDamagedError(name, `its manifest is that of ${manifest.id}`);
+    throw new BackupCorruptError(name, "its manifest was changed");
+  if (manifest.id !== name) throw new BackupCorruptError(name, `its manifest is that of ${manifest.id}`);
   return wantsTimestamps(manifest, steps.length / PACKED_MARK_LENGTH)
     ? { ...manifest, marks: unpackMarks(steps) }
     : manifest;
@@ -224,7 +224,7 @@ function parse(name: string, body: string): Manifest & { readonly steps: readonl
   try {
     json = JSON.parse(body);
   } catch {
-    throw new BackupDamagedError(name, "its manifest is no JSON");
+    throw new BackupCorruptError(name, "its manifest is no JSON");
   }
   const version = (json as { formatVersion?: unknown } | null)?.formatVersion;
   if (typeof version === "number" && version > BACKUP_FORMAT) throw new BackupFormatError(name, version);
@@ -232,16 +232,16 @@ function parse(name: string, body: string): Manifest & { readonly steps: readonl
   const parsed = schema.safeParse(upgraded);
   if (!parsed.success) {
     const [issue] = parsed.error.issues;
-    throw new BackupDamagedError(
+    throw new BackupCorruptError(
       name,
       `its manifest is invalid at ${issue?.path.join(".")}: ${issue?.message}`,
     );
   }
   const { clusterId, memberId, members, parent, lineage, hashKv, encryption, ...rest } = parsed.data;
   const hasPredecessor = rest.stream ? rest.sinceRevision > 0 : parent !== undefined;
-  if (rest.stream && parent) throw new BackupDamagedError(name, "its manifest names a parent in a stream");
+  if (rest.stream && parent) throw new BackupCorruptError(name, "its manifest names a parent in a stream");
   if ((rest.kind === "incremental") !== hasPredecessor || (!hasPredecessor && rest.sinceRevision > 0))
-    throw new BackupDamagedError(name, "its manifest has no parent");
+    throw new BackupCorruptError(name, "its manifest has no parent");
   return {
     ...rest,
     steps: rest.marks,

@@ -2,7 +2,7 @@
 import { EMPTY_BYTES, readUint64, writeUint64 } from "@quorate/base";
 import type { BackupRepository } from "./backup-repository";
 import type { BackupChain } from "./chain";
-import { BackupDamagedError, BackupRemovedError } from "./errors";
+import { BackupCorruptError, BackupRemovedError } from "./errors";
 import { inParallel } from "./in-parallel";
 import {
   backupId,
@@ -101,7 +101,7 @@ async function* readSegmentChunks(
   let index = isMerged ? undefined : backup.appliedIndex;
   for await (const chunk of repository.read(backup)) {
     if (index === undefined && chunk.length !== INDEX_BYTES)
-      throw new BackupDamagedError(backup.id, "a piece of it doesn't say where it ends");
+      throw new BackupCorruptError(backup.id, "a piece of it doesn't say where it ends");
     if (index === undefined) index = readUint64(chunk, 0);
     else if (chunk.length > 0) yield { index, chunk };
     else if (isMerged) index = undefined;
@@ -160,7 +160,7 @@ async function* readSegments(
         current = index;
         yield chunk;
       }
-      if (current === reached) throw new BackupDamagedError(next.id, "its last piece is missing");
+      if (current === reached) throw new BackupCorruptError(next.id, "its last piece is missing");
     } catch (error) {
       if (!(error instanceof BackupRemovedError) || current > reached) throw error;
       removed.set(next.id, error);

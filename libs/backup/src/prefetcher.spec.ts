@@ -1,6 +1,6 @@
 import { MemoryBlobStore } from "../testing/memory-blob-store";
 import { SampleStream } from "../testing/sample-stream";
-import { BackupDamagedError } from "./errors";
+import { BackupCorruptError } from "./errors";
 import type { Manifest } from "./manifest";
 import { Prefetcher } from "./prefetcher";
 
@@ -52,6 +52,6 @@ describe("the backups of a chain", () => {
     await spoil(store, `north/${chain[2]!.path}/data`);
     const prefetcher = new Prefetcher(stream.repository, chain);
     for (const backup of chain.slice(0, 2)) await readAll(prefetcher, backup);
-    await expect(readAll(prefetcher, chain[2]!)).rejects.toThrow(BackupDamagedError);
+    await expect(readAll(prefetcher, chain[2]!)).rejects.toThrow(BackupCorruptError);
   });
 });

@@ -1,5 +1,5 @@
 import type { Lineage } from "@quorate/lineage";
-import { BackupDamagedError, BackupUnreadableError } from "../src/errors";
+import { BackupCorruptError, BackupUnreadableError } from "../src/errors";
 import { historiesOf } from "../src/histories";
 import type { Branch } from "../src/lineage";
 import type { Manifest } from "../src/manifest";
@@ -42,7 +42,7 @@ export function targetOf(
     problems: [
       ...lost.map((manifest) => ({
         id: manifest.id,
-        error: new BackupDamagedError(manifest.id, "lost"),
+        error: new BackupCorruptError(manifest.id, "lost"),
         manifest,
       })),
       ...unreadable.map(({ id }) => ({ id, error: new BackupUnreadableError(id, "denied") })),

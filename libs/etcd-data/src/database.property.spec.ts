@@ -1,7 +1,7 @@
 import { binaryString, bytesOfBinaryString, compareBytes } from "@quorate/base";
 import * as fc from "fast-check";
 import { DatabaseReader } from "./bbolt/database-reader";
-import { DamagedDatabaseError } from "./file/errors";
+import { CorruptDatabaseError } from "./file/errors";
 import { readAtOf } from "./file/read-at";
 import { readRows, writtenDatabase, type Rows } from "../testing/written-database";
 
@@ -44,12 +44,12 @@ describe("a database", () => {
   });
 
   it("with corruption is read to the end, or refused with a clear error", async () => {
-    const damage = fc.array(fc.tuple(fc.nat(), fc.oneof(fc.nat(255), fc.constantFrom(0, 1, 2, 16, 255))), {
+    const corruption = fc.array(fc.tuple(fc.nat(), fc.oneof(fc.nat(255), fc.constantFrom(0, 1, 2, 16, 255))), {
       minLength: 1,
       maxLength: 8,
     });
     await fc.assert(
-      fc.property(buckets, damage, fc.nat(), (rows, bites, cut) => {
+      fc.property(buckets, corruption, fc.nat(), (rows, bites, cut) => {
         const file = writtenDatabase(rows);
         // Only the meta pages have checksums, so the corruption is after them.
         for (const [at, byte] of bites) file[1024 + (at % (file.length - 1024))] = byte;
@@ -57,7 +57,7 @@ describe("a database", () => {
         try {
           readRows(shortened);
         } catch (error) {
-          expect(error).toBeInstanceOf(DamagedDatabaseError);
+          expect(error).toBeInstanceOf(CorruptDatabaseError);
         }
       }),
       { numRuns: 60 },
@@ -73,7 +73,7 @@ describe("a database", () => {
 
   it("without a valid meta page is refused", () => {
     expect(() => new DatabaseReader({ readAt: readAtOf(new Uint8Array(8192)) })).toThrow(
-      DamagedDatabaseError,
+      CorruptDatabaseError,
     );
     expect(() => new DatabaseReader({ readAt: readAtOf(new Uint8Array(0)) })).toThrow(/both are invalid/);
   });

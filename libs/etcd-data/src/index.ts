@@ -1,5 +1,5 @@
 export { DatabaseReader } from "./bbolt/database-reader";
-export { DamagedDatabaseError, DamagedLogError } from "./file/errors";
+export { CorruptDatabaseError, CorruptLogError } from "./file/errors";
 export * from "./rows/etcd-schema";
 export { decodeLeaseRow, encodeLeaseRow, type EtcdLease } from "./rows/lease-row";
 export { revisionOfKey } from "./rows/revision-key";

@@ -32,7 +32,7 @@ export { AnchorFile } from "./node/anchor-file";
 export { ANCHOR_FILE, anchorOf, LOG_DIRECTORY } from "./node/anchor-of";
 export { asideNames, freeAsideName, moveInto } from "./node/aside";
 export {
-  type DamagedPart,
+  type CorruptPart,
   explainFence,
   FENCE_FILE,
   type FenceMark,

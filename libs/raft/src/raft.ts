@@ -37,7 +37,7 @@ export class Raft {
   readonly #incarnations = new Map<MemberId, number>();
   #role: RoleBehaviour;
   #reportedLeadership: LeadershipEffect;
-  #damagedAppends = 0;
+  #corruptAppends = 0;
 
   constructor(
     options: RaftOptions,
@@ -205,7 +205,7 @@ export class Raft {
       configuration,
       transferee: this.#member.transfer.to,
       pendingReads: this.#role.pendingReads,
-      damagedAppends: this.#damagedAppends,
+      corruptAppends: this.#corruptAppends,
       peers: this.#role.peers,
       witness: this.#role.keeper?.status,
     };
@@ -321,11 +321,11 @@ export class Raft {
   }
 
   #newFollower(leader: MemberId | undefined): FollowerRole {
-    const onDamage = (): void => void (this.#damagedAppends += 1);
+    const onCorruption = (): void => void (this.#corruptAppends += 1);
     return new FollowerRole(this.#member, leader, {
       transitions: this.#transitions,
       incoming: this.#incomingSnapshot,
-      onDamage,
+      onCorruption,
     });
   }
 

@@ -29,7 +29,7 @@ export interface RaftStatus {
   /** Reads that wait for a round or for the leader's response. */
   readonly pendingReads: number;
   /** The number of appends that were dropped because an entry did not match its chain hash. */
-  readonly damagedAppends: number;
+  readonly corruptAppends: number;
   /** Leader only: all other members. */
   readonly peers: readonly PeerStatus[];
   /** Only at a leader that has, or has had, a witness. */

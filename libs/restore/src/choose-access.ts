@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import {
   accessSidesOf,
-  BackupDamagedError,
+  BackupCorruptError,
   BackupUnreadableError,
   readEnd,
   type BackupChain,
@@ -51,7 +51,7 @@ export async function chooseAccess(
   if (sides === undefined) return undefined;
   const read = (side: BackupChain): Promise<Access | undefined> =>
     readAccess(readEnd(repository, side)).catch((error: unknown) => {
-      const isLost = error instanceof BackupDamagedError || error instanceof BackupUnreadableError;
+      const isLost = error instanceof BackupCorruptError || error instanceof BackupUnreadableError;
       // If the lost backup is part of the restored chain, rethrow, so that the caller looks for another chain.
       if (isLost && !plan.point.chain.includes(side.chain.at(-1)!)) return undefined;
       throw error;

@@ -159,10 +159,10 @@ describe("a database over which an earlier copy was copied", () => {
     ["lacks a table", /\.sst$/, rmSync],
     ["has an empty manifest", /^MANIFEST/, truncateSync],
     ["has a damaged manifest", /^MANIFEST/, (path) => writeFileSync(path, "damage", { flag: "r+" })],
-  ])("is refused, and stays as it is, if the newer version %s", async (_how, kind, damage) => {
+  ])("is refused, and stays as it is, if the newer version %s", async (_how, kind, corrupt) => {
     await restart();
     await copyBack();
-    damage(filesOf(directory, kind).at(-1)!);
+    corrupt(filesOf(directory, kind).at(-1)!);
     await expect(open()).rejects.toThrow("empty the whole data directory");
     expect(readFileSync(join(directory, "CURRENT"))).toEqual(readFileSync(join(copy, "CURRENT")));
   });

@@ -23,7 +23,7 @@ logStorageContract("RocksLogStorage", async () => {
   return {
     create: (newFoundation) => RocksLogStorage.create({ directory, ...small }, newFoundation),
     open: (expected, options) => RocksLogStorage.open({ directory, ...small, ...options }, expected),
-    damage: async (column, key, how) => {
+    corrupt: async (column, key, how) => {
       await using store = await RocksKeyValueStore.open({ directory, columns: LOG_COLUMNS });
       const batch = store.batch();
       if (how === "delete") batch.del(column, key);

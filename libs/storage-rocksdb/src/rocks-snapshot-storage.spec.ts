@@ -80,9 +80,9 @@ describe("RocksSnapshotStorage", () => {
       batch.write({ sync: true });
     }
     const state = join(directory, "state");
-    const damaged = readdirSync(state).filter((name) => files.test(name));
-    expect(damaged).not.toEqual([]);
-    for (const name of damaged) {
+    const corrupt = readdirSync(state).filter((name) => files.test(name));
+    expect(corrupt).not.toEqual([]);
+    for (const name of corrupt) {
       const changed = change(readFileSync(join(state, name)));
       if (changed === undefined) rmSync(join(state, name));
       else writeFileSync(join(state, name), changed);

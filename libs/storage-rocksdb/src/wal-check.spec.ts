@@ -32,7 +32,7 @@ describe("checkWal", () => {
   afterAll(() => rmSync(root, { recursive: true, force: true }));
 
   /** Changes the write-ahead log in a copy of the database. */
-  function damaged(change: (log: Buffer) => Buffer): string {
+  function corrupt(change: (log: Buffer) => Buffer): string {
     const copy = join(root, `copy-${(copies += 1)}`);
     cpSync(written, copy, { recursive: true });
     const [file] = readdirSync(copy).filter((name) => name.endsWith(".log"));
@@ -56,36 +56,36 @@ describe("checkWal", () => {
   it.each([0.001, 0.1, 0.3, 0.5, 0.77, 0.95])(
     "reports a flipped bit at %d of the file as rot, since RocksDB silently drops all rows after it",
     async (where) => {
-      const copy = damaged((log) => {
+      const copy = corrupt((log) => {
         log[Math.floor(log.length * where)]! ^= 4;
         return log;
       });
 
-      const [damage, ...others] = checkWal(copy);
+      const [corruption, ...others] = checkWal(copy);
       expect(others).toEqual([]);
-      expect(damage).toMatchObject({ kind: "rot", file: expect.stringMatching(/^\d+\.log$/) as string });
-      expect(damage!.soundAfter).toBeGreaterThan(0);
+      expect(corruption).toMatchObject({ kind: "rot", file: expect.stringMatching(/^\d+\.log$/) as string });
+      expect(corruption!.soundAfter).toBeGreaterThan(0);
       expect(await rowsLeft(copy)).toBeLessThan(ROWS);
     },
   );
 
   it("reports a block of zeros in the middle as rot, but not zeros at the end", () => {
-    const zeroed = damaged((log) => log.fill(0, 40_000, 50_000));
-    const longer = damaged((log) => Buffer.concat([log, Buffer.alloc(100_000)]));
+    const zeroed = corrupt((log) => log.fill(0, 40_000, 50_000));
+    const longer = corrupt((log) => Buffer.concat([log, Buffer.alloc(100_000)]));
 
     expect(checkWal(zeroed)).toMatchObject([{ kind: "rot" }]);
     expect(checkWal(longer)).toEqual([]);
   });
 
   it.each([1, 5, 100, 650])("reports a last record without its last %d bytes as torn", async (missing) => {
-    const copy = damaged((log) => log.subarray(0, log.length - missing));
+    const copy = corrupt((log) => log.subarray(0, log.length - missing));
 
     expect(checkWal(copy)).toMatchObject([{ kind: "torn", soundAfter: 0 }]);
     expect(await rowsLeft(copy)).toBe(ROWS - 1);
   });
 
   it("reports invalid data after the last record as torn", () => {
-    const copy = damaged((log) => Buffer.concat([log, Buffer.from("rubbish".repeat(20))]));
+    const copy = corrupt((log) => Buffer.concat([log, Buffer.from("rubbish".repeat(20))]));
 
     expect(checkWal(copy)).toMatchObject([{ kind: "torn" }]);
   });
@@ -94,7 +94,7 @@ describe("checkWal", () => {
     const [file] = readdirSync(written).filter((name) => name.endsWith(".log"));
     const log = readFileSync(join(written, file!));
     const record = 7 + log.readUInt16LE(4);
-    const copy = damaged((whole) => whole.subarray(0, record));
+    const copy = corrupt((whole) => whole.subarray(0, record));
 
     expect(checkWal(copy)).toEqual([]);
     expect(await rowsLeft(copy)).toBeLessThan(ROWS);

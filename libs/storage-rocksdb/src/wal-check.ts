@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 /** A position at which a write-ahead log is corrupt. */
-export interface WalDamage {
+export interface WalCorruption {
   readonly file: string;
   readonly offset: number;
   /** "rot" means that valid records follow, so the corrupt record was once complete. "torn" means that none follow, as after a crash during a write. A log that has lost its end looks the same. */
@@ -32,7 +32,7 @@ const MASK_DELTA = 0xa282ead8;
  *
  * @returns An empty list if all records are valid.
  */
-export function checkWal(directory: string): readonly WalDamage[] {
+export function checkWal(directory: string): readonly WalCorruption[] {
   const files = readdirSync(directory)
     .filter((name) => /^\d+\.log$/.test(name))
     .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10));

@@ -25,7 +25,7 @@ export interface Anchor extends Disposable {
   /** The newest readable record when the anchor was opened; `undefined` if there was none. */
   readonly found: AnchorRecord | undefined;
   /** The number of corrupt slots. A crash during a write corrupts one. */
-  readonly damagedSlots: number;
+  readonly corruptSlots: number;
   /**
    * The record is durable when this returns.
    *

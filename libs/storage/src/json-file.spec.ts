@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as z from "zod";
 import { StorageFormatError } from "./errors";
-import { DamagedJsonError, readJsonFile, readJsonFileIfWhole, writeJsonFile } from "./json-file";
+import { CorruptJsonError, readJsonFile, readJsonFileIfWhole, writeJsonFile } from "./json-file";
 import { ID, TEXTS_BY_ID } from "./json-ids";
 
 const KIND = { format: 1, schema: z.object({ id: ID, names: TEXTS_BY_ID.optional() }) };
@@ -42,10 +42,10 @@ describe("a JSON file", () => {
   it("may be missing", () => expect(readJsonFile(path, KIND)).toBeUndefined());
 
   it.each([
-    ["", DamagedJsonError, "JSON"],
-    ["null", DamagedJsonError, "expected object"],
-    ['{"id":"xyz"}', DamagedJsonError, "id: not an id"],
-    ['{"format":"1","id":"a"}', DamagedJsonError, "format: not a number"],
+    ["", CorruptJsonError, "JSON"],
+    ["null", CorruptJsonError, "expected object"],
+    ['{"id":"xyz"}', CorruptJsonError, "id: not an id"],
+    ['{"format":"1","id":"a"}', CorruptJsonError, "format: not a number"],
     ['{"format":2,"other":1}', StorageFormatError, "has format 2, and this build reads 1"],
   ])("with the text %j is refused", (text, type, reason) => {
     writeFileSync(path, text);

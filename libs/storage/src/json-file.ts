@@ -13,7 +13,7 @@ export interface JsonFormat<T> {
 }
 
 /** A file is no JSON, or doesn't fit its schema. The message says what is wrong, without the path. */
-export class DamagedJsonError extends Error {
+export class CorruptJsonError extends Error {
   override readonly name = "DamagedJsonError";
 }
 
@@ -48,11 +48,11 @@ export function readJsonFileIfWhole<T>(path: string, kind: JsonFormat<T>): T | u
  * @returns `undefined` if the file is missing or corrupt.
  * @throws {StorageFormatError} A newer build wrote it.
  */
-export function readJsonFileUnlessDamaged<T>(path: string, kind: JsonFormat<T>): T | undefined {
+export function readJsonFileUnlessCorrupt<T>(path: string, kind: JsonFormat<T>): T | undefined {
   try {
     return readJsonFile(path, kind);
   } catch (error) {
-    if (error instanceof DamagedJsonError) return undefined;
+    if (error instanceof CorruptJsonError) return undefined;
     throw error;
   }
 }
@@ -68,16 +68,16 @@ export function parseStoredJson<T>(text: string, { format, schema }: JsonFormat<
   try {
     content = JSON.parse(text) as typeof content;
   } catch (error) {
-    throw new DamagedJsonError(messageOf(error));
+    throw new CorruptJsonError(messageOf(error));
   }
   const storedFormat = content?.format ?? 1;
-  if (typeof storedFormat !== "number") throw new DamagedJsonError("format: not a number");
+  if (typeof storedFormat !== "number") throw new CorruptJsonError("format: not a number");
   if (storedFormat > format)
     throw new StorageFormatError(`${name} has format ${storedFormat}, and this build reads ${format}`);
   const result = schema.safeParse(content);
   if (result.success) return result.data;
   const { path, message } = result.error.issues[0]!;
-  throw new DamagedJsonError(path.length === 0 ? message : `${path.join(".")}: ${message}`);
+  throw new CorruptJsonError(path.length === 0 ? message : `${path.join(".")}: ${message}`);
 }
 
 /** Replaces the file durably, unless it has this content already. */

@@ -34,7 +34,7 @@ const SLOTS = [0, 1] as const;
  */
 export class SlottedAnchor implements Anchor {
   readonly found: AnchorRecord | undefined;
-  readonly damagedSlots: number;
+  readonly corruptSlots: number;
   readonly #medium: AnchorMedium;
   #sequence: number;
   /** The slot to write next. */
@@ -53,7 +53,7 @@ export class SlottedAnchor implements Anchor {
       }
     });
     this.found = newestRecord;
-    this.damagedSlots = slots.filter(({ kind }) => kind === "damaged").length;
+    this.corruptSlots = slots.filter(({ kind }) => kind === "damaged").length;
     this.#sequence = sequence;
     this.#nextSlot = newest === 0 ? 1 : 0;
   }

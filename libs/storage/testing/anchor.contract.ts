@@ -33,14 +33,14 @@ export function anchorContract(name: string, newFixture: () => Promise<AnchorPla
       using anchor = fixture.open();
       return anchor.found;
     };
-    const damagedSlots = (): number => {
+    const corruptSlots = (): number => {
       using anchor = fixture.open();
-      return anchor.damagedSlots;
+      return anchor.corruptSlots;
     };
 
     it("is empty before the first write", () => {
       expect(readRecord()).toBeUndefined();
-      expect(damagedSlots()).toBe(0);
+      expect(corruptSlots()).toBe(0);
     });
 
     it.each([
@@ -69,11 +69,11 @@ export function anchorContract(name: string, newFixture: () => Promise<AnchorPla
         await fixture.flip(offset);
 
         expect(readRecord()).toEqual(record(2));
-        expect(damagedSlots()).toBe(1);
+        expect(corruptSlots()).toBe(1);
 
         write(record(4));
         expect(readRecord()).toEqual(record(4));
-        expect(damagedSlots()).toBe(0);
+        expect(corruptSlots()).toBe(0);
       },
     );
 
@@ -82,7 +82,7 @@ export function anchorContract(name: string, newFixture: () => Promise<AnchorPla
       await fixture.flip(ANCHOR_SLOT_BYTES + 20);
 
       expect(readRecord()).toEqual(record(3));
-      expect(damagedSlots()).toBe(1);
+      expect(corruptSlots()).toBe(1);
     });
 
     it("has no record but reports corruption if both slots are corrupt", async () => {
@@ -91,7 +91,7 @@ export function anchorContract(name: string, newFixture: () => Promise<AnchorPla
       await fixture.flip(ANCHOR_SLOT_BYTES + 30);
 
       expect(readRecord()).toBeUndefined();
-      expect(damagedSlots()).toBe(2);
+      expect(corruptSlots()).toBe(2);
     });
   });
 }

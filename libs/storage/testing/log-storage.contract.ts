@@ -10,7 +10,7 @@ export interface LogStoragePlace {
   create(bootstrap: LogFoundation): Promise<LogStorage>;
   open(expected?: LogExpectation, options?: { readonly tailBytesMax: number }): Promise<LogStorage>;
   /** Changes one byte of a row, or deletes the row. The log must be closed. */
-  damage(column: LogColumn, key: Uint8Array, how: "flip" | "delete"): Promise<void>;
+  corrupt(column: LogColumn, key: Uint8Array, how: "flip" | "delete"): Promise<void>;
 }
 
 const identity: LogIdentity = {
@@ -457,13 +457,13 @@ export function logStorageContract(name: string, newFixture: () => Promise<LogSt
       });
 
       it("of an entry in the tail keeps the log from opening", async () => {
-        await fixture.damage(entries, entryKeyAt(3), "flip");
+        await fixture.corrupt(entries, entryKeyAt(3), "flip");
 
         await reopenFails("storage-corruption", /log entry 3 is corrupt/);
       });
 
       it("of an older entry is found by a read, and others stay readable", async () => {
-        await fixture.damage(entries, entryKeyAt(2), "flip");
+        await fixture.corrupt(entries, entryKeyAt(2), "flip");
         await reopen({ tailBytesMax: 10 });
 
         expect(() => read(1, 4)).toThrow(expect.objectContaining({ code: "storage-corruption" }));
@@ -472,27 +472,27 @@ export function logStorageContract(name: string, newFixture: () => Promise<LogSt
       });
 
       it.each([1, 2, 3])("by loss of entry %d is noticed", async (lost) => {
-        await fixture.damage(entries, entryKeyAt(lost), "delete");
+        await fixture.corrupt(entries, entryKeyAt(lost), "delete");
 
         await reopenFails("storage-corruption", new RegExp(`log entry ${lost} is missing`));
       });
 
       it("by loss of all entries since the last change of term is found", async () => {
-        await fixture.damage(entries, entryKeyAt(4), "delete");
-        await fixture.damage(entries, entryKeyAt(3), "delete");
+        await fixture.corrupt(entries, entryKeyAt(4), "delete");
+        await fixture.corrupt(entries, entryKeyAt(3), "delete");
 
         await reopenFails("storage-corruption", /log entry 3 is missing/);
       });
 
       const rows = ["identity", "hard-state", "incarnation", "compacted", "configuration", "turn"];
       it.each(rows)("of the %s row keeps the log from opening", async (key) => {
-        await fixture.damage("meta", utf8(key), "flip");
+        await fixture.corrupt("meta", utf8(key), "flip");
 
         await reopenFails("storage-corruption", /row is corrupt/);
       });
 
       it("by loss of the identity row doesn't look like an empty place", async () => {
-        await fixture.damage("meta", utf8("identity"), "delete");
+        await fixture.corrupt("meta", utf8("identity"), "delete");
 
         await reopenFails("storage-corruption", /identity row is missing/);
       });

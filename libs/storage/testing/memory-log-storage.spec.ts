@@ -16,7 +16,7 @@ logStorageContract("MemoryLogStorage", async () => {
   return {
     create: async (given) => MemoryLogStorage.create(disk, given),
     open: async (expected, options) => MemoryLogStorage.open(disk, expected, options),
-    damage: async (column, key, how) => {
+    corrupt: async (column, key, how) => {
       await using store = new MemoryKeyValueStore(disk);
       const batch = store.batch();
       if (how === "delete") batch.del(column, key);

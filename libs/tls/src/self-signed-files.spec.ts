@@ -39,9 +39,9 @@ describe("selfSignedFiles", () => {
     ["is missing", () => rmSync(join(directory, "key.pem"))],
     ["is half written", () => writeFileSync(join(directory, "cert.pem"), "-----BEGIN CERT")],
     ["doesn't match", () => writeFileSync(join(directory, "key.pem"), readFileSync(testKey("client")))],
-  ])("are made anew if one %s", (_, damage) => {
+  ])("are made anew if one %s", (_, corrupt) => {
     const first = contents();
-    damage();
+    corrupt();
     const [cert, key] = contents();
     expect(cert).not.toBe(first[0]);
     expect(key).not.toBe(first[1]);

@@ -120,9 +120,9 @@ describe("brokerAccess", () => {
 
   it("shows no secret when it refuses one", () => {
     // Not the last letter, because some of its bits are unused.
-    const damaged = `${seed.slice(0, 30)}${seed[30] === "A" ? "B" : "A"}${seed.slice(31)}`;
+    const corrupt = `${seed.slice(0, 30)}${seed[30] === "A" ? "B" : "A"}${seed.slice(31)}`;
     const attempt = (): unknown =>
-      brokerAccess({ natsUrl: ["a:1"], brokerCredentials: file("bad", damaged) });
+      brokerAccess({ natsUrl: ["a:1"], brokerCredentials: file("bad", corrupt) });
     expect(attempt).toThrow(
       expect.objectContaining({ message: expect.not.stringContaining(seed.slice(2, 20)) as string }),
     );

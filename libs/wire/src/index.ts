@@ -22,7 +22,7 @@ export { failureOf, mayFollowEffect, type Failure, type LeaderRefusal } from "./
 export {
   decodeApplyReport,
   encodeApplyReport,
-  type Damage,
+  type Corruption,
   type EffectDigest,
   type IntegrityNote,
 } from "./log/integrity-note";

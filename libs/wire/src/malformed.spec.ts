@@ -115,7 +115,7 @@ const samples = [
 /**
  * A valid encoding with some bytes replaced and its end cut off. Decoders read much more of it than of random bytes.
  */
-const damaged = fc
+const corrupt = fc
   .record({
     sample: fc.constantFrom(...samples),
     changes: fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { maxLength: 4 }),
@@ -129,7 +129,7 @@ const damaged = fc
 
 describe.each(Object.entries(decoders))("%s", (_, decode) => {
   it("returns a value or throws a DecodeError for any bytes", async () => {
-    const bytes = fc.oneof(fc.uint8Array({ maxLength: 64 }), damaged);
+    const bytes = fc.oneof(fc.uint8Array({ maxLength: 64 }), corrupt);
     await fc.assert(
       fc.property(bytes, (input) => {
         try {

@@ -1,4 +1,4 @@
-export { DAMAGE_CODES } from "./actors/verification";
+export { CORRUPTION_CODES } from "./actors/verification";
 export type { AgentStatus, BackupNotice, BackupSummary } from "./agent-status";
 export { cronFault, cronSchedule } from "./cron-schedule";
 export { makeBackup } from "./one-backup";

@@ -15,7 +15,7 @@ import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { giveUpBallast } from "./startup/ballast";
 import { EXIT } from "./exit-codes";
 import { FORMATS } from "./formats";
-import { DamagedStateError, isDamage, OnlyCopyError, type FoundDamage } from "./disk/damage";
+import { CorruptStateError, isCorruption, OnlyCopyError, type DetectedCorruption } from "./disk/damage";
 import { pageMetrics } from "./monitoring/page-metrics";
 import type { GivenNodeOptions, NodeOptions } from "./options";
 import { startAdvice } from "./startup/start-advice";
@@ -112,14 +112,14 @@ export class NodeProcess {
         host,
         quarantined,
         failed: (what, error) => {
-          if (isDamage(error))
+          if (isCorruption(error))
             this.#onCorruption({ part: what === "applier" ? "state" : "log", why: error.message });
           else this.#die(`the ${what} thread ended`, error);
         },
         logRead: (announce) => {
           this.#announce = announce;
         },
-        damaged: (damage) => this.#onCorruption(damage),
+        onCorrupt: (corruption) => this.#onCorruption(corruption),
         removed: (why) => void this.#exitAfterRemoval(why),
         outdated: (why) => this.#exitOutdated(why),
         rolledBack: () => void this.#retire({ state: "rolled-back" }),
@@ -301,7 +301,7 @@ export class NodeProcess {
   }
 
   /** Fences this member and exits after corruption was found. The fence is written before anything else, so that after a restart the member neither serves the corrupt data nor votes with them. */
-  #onCorruption({ part, why }: FoundDamage): void {
+  #onCorruption({ part, why }: DetectedCorruption): void {
     if (this.#isFencing) return;
     this.#isFencing = true;
     this.#isStopping = true;
@@ -315,7 +315,7 @@ export class NodeProcess {
       member: this.#displayId,
       part,
     });
-    const announced = this.#running?.leaveDamaged(why) ?? this.#announce?.(why) ?? Promise.resolve();
+    const announced = this.#running?.leaveAfterCorruption(why) ?? this.#announce?.(why) ?? Promise.resolve();
     const end = (): Promise<never> => this.#healOrExit(EXIT.fenced);
     Promise.race([announced, pause(ANNOUNCE_TIMEOUT_MS)]).then(end, end);
   }
@@ -335,7 +335,7 @@ export class NodeProcess {
   }
 
   /** Writes the fence marker. It never throws: the disk that can't store the marker may be the corrupt one, and the process must exit in any case. */
-  #fence({ part, why }: FoundDamage, isOnlyCopy: boolean): FenceMark {
+  #fence({ part, why }: DetectedCorruption, isOnlyCopy: boolean): FenceMark {
     const { dataDir, name } = this.options;
     const at = new Date().toISOString();
     const marker: FenceMark = { part, why, at, memberName: name, memberId: this.#displayId, isOnlyCopy };
@@ -353,15 +353,15 @@ export class NodeProcess {
   /** Ends the process after a failed start. Logs one clear line. The exit code tells whether a restart makes sense. */
   async #failStart(error: Error): Promise<never> {
     // A state that can't be opened is fenced like one that fails later. Both can be fetched from another member.
-    if (error instanceof DamagedStateError)
+    if (error instanceof CorruptStateError)
       this.#fence({ part: "state", why: error.message }, error.isOnlyCopy);
-    else if (this.options.autoHeal && isDamage(error))
+    else if (this.options.autoHeal && isCorruption(error))
       this.#fence({ part: "log", why: error.message }, error instanceof OnlyCopyError);
     if (isDiskFull(error)) giveUpBallast(this.options.dataDir, this.dependencies.logger);
     this.dependencies.logger.error(`cannot start: ${explained(error)}`, {
       code: (error as { code?: string }).code,
     });
-    if (!isDamage(error)) process.exit(startExitCode(error));
+    if (!isCorruption(error)) process.exit(startExitCode(error));
     this.#isFencing = true;
     this.#isStopping = true;
     return this.#healOrExit(startExitCode(error));
@@ -372,7 +372,7 @@ export class NodeProcess {
     if (this.#isFencing) return; // the process is ending, and must still tell the other members
     if (error instanceof DivergedError)
       return void this.#retire({ state: "diverged", fromIndex: error.fromIndex });
-    if (isDamage(error)) return this.#onCorruption({ part: "state", why: error.message });
+    if (isCorruption(error)) return this.#onCorruption({ part: "state", why: error.message });
     const { logger } = this.dependencies;
     if (isTooOld(error)) {
       logger.error(`ending: this build is too old for its cluster: ${error.message}`);

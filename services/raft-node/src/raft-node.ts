@@ -119,7 +119,7 @@ export interface RaftNodeDependencies
   /** Raft stands still until {@link RaftNode.release}: this member neither votes nor leads, and stores nothing. Default: no. */
   readonly isFenced?: boolean;
   /** Called when the state differs from that of the other members: this member must fence itself. It is called again until it does. */
-  readonly damaged: (why: string) => void;
+  readonly onCorrupt: (why: string) => void;
 }
 
 /** What a member counts since its start. */
@@ -202,7 +202,7 @@ export class RaftNode {
     const { transport, feedTransport, subjects, clock, scheduler, logger, tracer } = dependencies;
     const applier = new ApplyBatcher(dependencies);
     this.#applier = applier;
-    const { start, position, membership, condition, damaged, removed } = dependencies;
+    const { start, position, membership, condition, onCorrupt: corrupt, removed } = dependencies;
     const { memberId } = options.raft;
     const { clusterId } = start.identity;
     // The Raft loop and the other parts need each other. So these parts get a reference that looks up the loop with
@@ -239,7 +239,7 @@ export class RaftNode {
     const { peers } = this.#consensus;
     this.#corruption = new CorruptionMonitor(
       { memberId, incarnation: start.incarnation, alarmClearing: options.quota.alarmClearing },
-      { raft, view, peers, clock, logger, damaged },
+      { raft, view, peers, clock, logger, onCorrupt: corrupt },
     );
     this.#hashCheck = new HashCheck(
       { memberId, everyMs: options.integrity.corruptCheckMs },
@@ -372,7 +372,7 @@ export class RaftNode {
   start(): void {
     this.#parts.start();
     const { stateIsWhole, repairUntil } = this.#consensus.view().raft;
-    const { start, position, logger, damaged } = this.dependencies;
+    const { start, position, logger, onCorrupt: corrupt } = this.dependencies;
     if (repairUntil !== undefined && !this.#precedesRecovery(this.dependencies.membership)) {
       logger.error(
         "repair mode: the log lost entries that were acknowledged. Until a leader has sent them again, this member serves " +
@@ -383,7 +383,7 @@ export class RaftNode {
     if (stateIsWhole) {
       if (!this.options.integrity.initialCorruptCheck) return this.#serve();
       this.#maintenance.open();
-      return this.#hashCheck.initially((why) => (why === undefined ? this.#serve() : damaged(why)));
+      return this.#hashCheck.initially((why) => (why === undefined ? this.#serve() : corrupt(why)));
     }
     logger.error(
       "the state is corrupt: it ends before the log begins. This member serves nothing until a snapshot has replaced it",
@@ -451,7 +451,7 @@ export class RaftNode {
    * Called before a stop because of corruption. Closes all servers, tells the other members the reason so that the leader
    * raises the alarm, and transfers the leadership if it can.
    */
-  async leaveDamaged(why: string, withinMs: number): Promise<void> {
+  async leaveAfterCorruption(why: string, withinMs: number): Promise<void> {
     this.#isLeaving = true;
     this.#parts.stopServing();
     this.#snapshots.close();

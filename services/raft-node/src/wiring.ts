@@ -42,7 +42,7 @@ import { SourcesFile } from "./disaster/known-sources";
 import { anchorChangedAt, noteStart } from "./lifecycle/log-times";
 import { machineFacts } from "./monitoring/machine-facts";
 import { waitHistograms } from "./meters/request-waits";
-import type { FoundDamage } from "./disk/damage";
+import type { DetectedCorruption } from "./disk/damage";
 import { registerNodeMetrics } from "./monitoring/node-metrics";
 import type { MeasuredNode } from "./monitoring/page-metrics";
 import { RoundTrips } from "./monitoring/round-trips";
@@ -104,7 +104,7 @@ export interface RunningNode extends MeasuredNode, Pick<RaftNode, "offerNote"> {
   /** Whether no other member has this state. See {@link RaftNode.isOnlyCopy}. */
   isOnlyCopy(): boolean;
   /** Tells the other members why this process ends, and transfers the leadership. Closes nothing: open files may be corrupted. */
-  leaveDamaged(why: string): Promise<void>;
+  leaveAfterCorruption(why: string): Promise<void>;
 }
 
 export interface NodeEnvironment
@@ -116,7 +116,7 @@ export interface NodeEnvironment
   readonly logger: Logger;
   readonly tracer: Tracer;
   /** Called when this member's data are corrupt: the process must exit. It may be called again before that. */
-  readonly damaged: (damage: FoundDamage) => void;
+  readonly onCorrupt: (corruption: DetectedCorruption) => void;
   /** Called when the cluster has removed this member: the process must exit. */
   readonly removed: (why: string) => void;
   /** Called when the cluster is newer than this build: the process must exit. */
@@ -469,8 +469,8 @@ function runningNode(
       await transport.flush();
     },
     isOnlyCopy: () => node.isOnlyCopy,
-    leaveDamaged: async (why) => {
-      await node.leaveDamaged(why, handOverMs(options));
+    leaveAfterCorruption: async (why) => {
+      await node.leaveAfterCorruption(why, handOverMs(options));
       await transport.flush();
     },
   };
@@ -478,7 +478,7 @@ function runningNode(
 
 function createNode(
   options: NodeOptions,
-  { logger, tracer, removed, outdated, damaged, rolledBack }: NodeEnvironment,
+  { logger, tracer, removed, outdated, onCorrupt: corrupt, rolledBack }: NodeEnvironment,
   data: OpenData,
   connections: Connections &
     Pick<
@@ -509,7 +509,7 @@ function createNode(
     removed,
     outdated,
     rolledBack,
-    damaged: (why) => damaged({ part: "state", why }),
+    onCorrupt: (why) => corrupt({ part: "state", why }),
     witness: {
       open: (address) => openWitnessStore(address, (text) => logger.warn(text)),
       drawName: () => randomBytes(16).toString("hex"),

@@ -157,7 +157,7 @@ describe("the log on disk", () => {
     const decision = decideStart("here", { start: empty.start, anchor, position, membership: UNFOUNDED });
     expect(decision.promised).toMatchObject({ at: { index: 5 } });
     // A log that once had an anchor is refused without it.
-    const none = { record: undefined, damagedSlots: 0, inLog: undefined };
+    const none = { record: undefined, corruptSlots: 0, inLog: undefined };
     const start = { ...empty.start, anchored: true };
     expect(() => decideStart("here", { start, anchor: none, position, membership: UNFOUNDED })).toThrow(
       /anchor/,

@@ -322,11 +322,11 @@ describe("backups of a cluster under load", () => {
     ["of another key", /another key/, () => [newKey("other-key")]],
   ])(
     "are refused when one is %s",
-    async (what, text, damage) => {
+    async (what, text, corrupt) => {
       const copy = join(directory.path, `store ${what}`);
       await run("cp", ["-r", store, copy], { timeoutMs: 10_000 });
       const ids = readdirSync(join(copy, FORMER)).toSorted();
-      const [key = keyFile] = damage((at) => join(copy, FORMER, ids[at]!, "data"));
+      const [key = keyFile] = corrupt((at) => join(copy, FORMER, ids[at]!, "data"));
       const verified = await quorate("backup", "verify", "--all", "--cluster", FORMER, ...ofStore(copy, key));
       expect([verified.exitCode, verified.stderr]).toEqual([1, expect.stringMatching(text)]);
       const target = join(directory.path, `data ${what}`);

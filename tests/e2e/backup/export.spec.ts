@@ -68,10 +68,10 @@ describe("export and import", () => {
     const again = ["export", "--output", file, "--force", "--rev", String(revision)];
     expect(await quorate(source, ...again)).toMatchObject({ exitCode: 0 });
 
-    const damaged = join(directory.path, "damaged.jsonl");
-    await writeFile(damaged, text.slice(0, text.lastIndexOf("\n", text.length - 2) + 1));
+    const corrupt = join(directory.path, "damaged.jsonl");
+    await writeFile(corrupt, text.slice(0, text.lastIndexOf("\n", text.length - 2) + 1));
     await to!.deleteRange(EVERYTHING);
-    expect(await quorate(target, "import", damaged)).toMatchObject({
+    expect(await quorate(target, "import", corrupt)).toMatchObject({
       exitCode: 1,
       stderr: expect.stringContaining("is cut short") as string,
     });

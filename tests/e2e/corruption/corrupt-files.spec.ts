@@ -7,7 +7,7 @@ import { eventually } from "../../harness/eventually";
 import { leaderOf, memberAt, settledMemberStates } from "../../harness/member-states";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
-import { damage, putBack, type Damage } from "./disk-corruption";
+import { corruptData, putBack, type Corruption } from "./disk-corruption";
 import { WriteLoad } from "../support/write-load";
 
 const recoveryMaxMs = 60_000;
@@ -19,30 +19,30 @@ type Victim = "leader" | "follower";
 const repairs = /repair mode: the log lost entries/;
 
 /** Corruption from which a member of three recovers by itself, and its log message. */
-const healed: readonly (readonly [what: string, victim: Victim, hurt: Damage, says: RegExp | undefined])[] = [
-  ["a bit of its log", "follower", damage.logWalFlip, repairs],
-  ["a bit of its log", "leader", damage.logWalFlip, /write-ahead log is corrupt/],
-  ["a bit near the end of its log", "leader", damage.logWalFlipNearEnd, /write-ahead log/],
-  ["a stretch of its log", "follower", damage.logWalErased, repairs],
-  ["half of its log", "leader", damage.logWalCut, repairs],
-  ["the last bytes of its log", "follower", damage.logWalTorn, /middle of a record/],
-  ["the newest file of its log", "leader", damage.logWalRemoved, repairs],
-  ["a slot of its anchor", "leader", damage.anchorSlot, /one of the two copies of the anchor/],
-  ["a bit of its state", "leader", damage.stateWalFlip, undefined],
-  ["the newest file of its state", "follower", damage.stateWalRemoved, undefined],
+const healed: readonly (readonly [what: string, victim: Victim, hurt: Corruption, says: RegExp | undefined])[] = [
+  ["a bit of its log", "follower", corruptData.logWalFlip, repairs],
+  ["a bit of its log", "leader", corruptData.logWalFlip, /write-ahead log is corrupt/],
+  ["a bit near the end of its log", "leader", corruptData.logWalFlipNearEnd, /write-ahead log/],
+  ["a stretch of its log", "follower", corruptData.logWalErased, repairs],
+  ["half of its log", "leader", corruptData.logWalCut, repairs],
+  ["the last bytes of its log", "follower", corruptData.logWalTorn, /middle of a record/],
+  ["the newest file of its log", "leader", corruptData.logWalRemoved, repairs],
+  ["a slot of its anchor", "leader", corruptData.anchorSlot, /one of the two copies of the anchor/],
+  ["a bit of its state", "leader", corruptData.stateWalFlip, undefined],
+  ["the newest file of its state", "follower", corruptData.stateWalRemoved, undefined],
 ];
 
 /** Corruption that hides a member's promises. It can't recover, and ends with the documented exit code. */
-const refused: readonly (readonly [what: string, hurt: Damage, says: RegExp])[] = [
-  ["blocks of its log's tables", damage.logTablesFlip, /is corrupt/],
-  ["its log's tables", damage.logTablesRemoved, /is corrupt/],
-  ["its log's manifest", damage.logManifest, /is corrupt/],
-  ["its log's manifest, which is gone", damage.logManifestRemoved, /is corrupt/],
-  ["its log's CURRENT", damage.logCurrent, /is corrupt/],
-  ["its log's CURRENT, which is gone", damage.logCurrentRemoved, /CURRENT/],
-  ["its whole log, which is gone", damage.logGone, /its log in raft\/ is gone/],
-  ["both slots of its anchor", damage.anchorBothSlots, /corrupt in both/],
-  ["its anchor, which is gone", damage.anchorRemoved, /"anchor\\?" is missing/],
+const refused: readonly (readonly [what: string, hurt: Corruption, says: RegExp])[] = [
+  ["blocks of its log's tables", corruptData.logTablesFlip, /is corrupt/],
+  ["its log's tables", corruptData.logTablesRemoved, /is corrupt/],
+  ["its log's manifest", corruptData.logManifest, /is corrupt/],
+  ["its log's manifest, which is gone", corruptData.logManifestRemoved, /is corrupt/],
+  ["its log's CURRENT", corruptData.logCurrent, /is corrupt/],
+  ["its log's CURRENT, which is gone", corruptData.logCurrentRemoved, /CURRENT/],
+  ["its whole log, which is gone", corruptData.logGone, /its log in raft\/ is gone/],
+  ["both slots of its anchor", corruptData.anchorBothSlots, /corrupt in both/],
+  ["its anchor, which is gone", corruptData.anchorRemoved, /"anchor\\?" is missing/],
 ];
 
 // Goal: corrupt files of a minority are found, never served and never spread, and the other members repair them.
@@ -132,9 +132,9 @@ describe("a cluster of three with corrupt disks", () => {
     await load.untilAcknowledged(50, recoveryMaxMs);
     const [first, second, third] = cluster.members as [string, string, string];
     for (const name of cluster.members) await cluster.tell("kill", name);
-    damage.logWalFlip(dirOf(first));
-    damage.stateWalRemoved(dirOf(second));
-    damage.anchorSlot(dirOf(third));
+    corruptData.logWalFlip(dirOf(first));
+    corruptData.stateWalRemoved(dirOf(second));
+    corruptData.anchorSlot(dirOf(third));
 
     const from = performance.now();
     for (const name of cluster.members) await cluster.tell("start", name);
@@ -179,7 +179,7 @@ describe("a cluster of three with corrupt disks", () => {
     for (const name of cluster.members) await cluster.tell("kill", name);
     for (const name of cluster.members) {
       cpSync(dirOf(name), join(directory.path, `whole-${name}`), { recursive: true });
-      damage.logWalCut(dirOf(name));
+      corruptData.logWalCut(dirOf(name));
     }
     for (const name of cluster.members) await cluster.tell("start", name);
     for (const name of cluster.members) {
@@ -275,14 +275,14 @@ describe("a member that is alone, with a corrupt disk", () => {
     await directory?.[Symbol.asyncDispose]();
   }, 60_000);
 
-  it.each<[string, Damage, RegExp]>([
-    ["a bit of its log", damage.logWalFlip, /lost entries that were acknowledged/],
-    ["half of its log", damage.logWalCut, /lost entries that were acknowledged/],
-    ["the end of its log", damage.logWalTorn, /lost entries that were acknowledged/],
-    ["the newest part of its log", damage.logWalRemoved, /lost entries that were acknowledged/],
-    ["its anchor", damage.anchorRemoved, /"anchor\\?" is missing/],
-    ["both copies of its anchor", damage.anchorBothSlots, /corrupt in both/],
-    ["its log's manifest", damage.logManifest, /is corrupt/],
+  it.each<[string, Corruption, RegExp]>([
+    ["a bit of its log", corruptData.logWalFlip, /lost entries that were acknowledged/],
+    ["half of its log", corruptData.logWalCut, /lost entries that were acknowledged/],
+    ["the end of its log", corruptData.logWalTorn, /lost entries that were acknowledged/],
+    ["the newest part of its log", corruptData.logWalRemoved, /lost entries that were acknowledged/],
+    ["its anchor", corruptData.anchorRemoved, /"anchor\\?" is missing/],
+    ["both copies of its anchor", corruptData.anchorBothSlots, /corrupt in both/],
+    ["its log's manifest", corruptData.logManifest, /is corrupt/],
   ])(
     "refuses to start without %s",
     async (_what, hurt, says) => {

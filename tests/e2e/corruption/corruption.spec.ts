@@ -23,10 +23,10 @@ const NO_HASH_CHECK = ["--corrupt-check-time", "0"];
 
 // Goal: corruption on one member is found, this member ends, the others continue, and one command repairs it.
 describe("a member with corrupt data", () => {
-  let bench: DamageBench;
+  let bench: CorruptionBench;
 
   beforeAll(async () => {
-    bench = await DamageBench.start(...SCRUB, ...NO_HASH_CHECK);
+    bench = await CorruptionBench.start(...SCRUB, ...NO_HASH_CHECK);
     for (const name of ["diverged", "other"]) await bench.put(name, "before");
   }, 60_000);
 
@@ -100,7 +100,7 @@ describe("a member with corrupt data", () => {
 
 describe("a member with a changed row that no write touches", () => {
   it("is fenced when the leader compares all key-values", async () => {
-    await using bench = await DamageBench.start(...NO_SCRUB, ...HASH_CHECK);
+    await using bench = await CorruptionBench.start(...NO_SCRUB, ...HASH_CHECK);
     for (const name of ["untouched", "other"]) await bench.put(name, "before");
     const victim = await bench.someFollower();
     await bench.changeState(victim, (batch) => batch.del("latest", Buffer.from("untouched")));
@@ -111,16 +111,16 @@ describe("a member with a changed row that no write touches", () => {
 });
 
 /** A cluster of three members, with functions to corrupt a member, see it fenced, and repair it. */
-class DamageBench implements AsyncDisposable {
+class CorruptionBench implements AsyncDisposable {
   private constructor(
     readonly cluster: QuorateCluster,
     readonly client: EtcdClient,
   ) {}
 
-  static async start(...flags: readonly string[]): Promise<DamageBench> {
+  static async start(...flags: readonly string[]): Promise<CorruptionBench> {
     // With healing, a member would repair itself and never wait for the operator's command.
     const cluster = await QuorateCluster.start({ members: 3, flags: [...flags, "--auto-heal", "off"] });
-    return new DamageBench(cluster, new EtcdClient({ address: cluster.address() }));
+    return new CorruptionBench(cluster, new EtcdClient({ address: cluster.address() }));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -2,12 +2,12 @@ import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } fr
 import { join } from "node:path";
 
 /** Corruption to files of a stopped member, as from broken hardware or a mistake. */
-export type Damage = (memberDir: string) => void;
+export type Corruption = (memberDir: string) => void;
 
 type Change = (bytes: Buffer) => Buffer | undefined;
 
 /** Changes all matching files of a directory. At least one must match and have content. */
-function inFiles(dir: string, names: RegExp, change: Change): Damage {
+function inFiles(dir: string, names: RegExp, change: Change): Corruption {
   return (memberDir) => {
     const directory = join(memberDir, dir);
     const files = readdirSync(directory).filter(
@@ -69,7 +69,7 @@ const wal = /^\d+\.log$/;
 const walAndLink = /^\d+\.(log|keep)$/;
 const tables = /\.sst$/;
 
-export const damage = {
+export const corruptData = {
   logWalFlip: inFiles("raft", wal, flip(0.5)),
   logWalFlipNearEnd: inFiles("raft", wal, flip(0.97)),
   logWalErased: inFiles("raft", wal, erase),
@@ -89,7 +89,7 @@ export const damage = {
   anchorSlot: inFiles(".", /^anchor$/, inAnchor("newest")),
   anchorBothSlots: inFiles(".", /^anchor$/, inAnchor("both")),
   anchorRemoved: inFiles(".", /^anchor$/, remove),
-} satisfies Record<string, Damage>;
+} satisfies Record<string, Corruption>;
 
 /** Replaces one database or the whole directory by a copy. */
 export function putBack(copy: string, memberDir: string, directory = "."): void {
@@ -98,7 +98,7 @@ export function putBack(copy: string, memberDir: string, directory = "."): void 
 }
 
 /** Corruption after which the state can't be opened or read. */
-export const stateDamage = {
+export const stateCorruption = {
   stateTablesFlip: inFiles("state", tables, flipEverywhere),
   stateTablesRemoved: inFiles("state", tables, remove),
   stateManifest: inFiles("state", /^MANIFEST/, scramble),

@@ -5,7 +5,7 @@ import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { brokerOf } from "../../harness/process-tree";
-import { damage } from "./disk-corruption";
+import { corruptData } from "./disk-corruption";
 
 const WITHIN_MS = 60_000;
 const key = Buffer.from("kept");
@@ -26,7 +26,7 @@ describe("three members with --auto-heal", () => {
   it("replace a member whose log is corrupt, and keep its data", async () => {
     const before = await idOf("m2");
     await cluster.kill("m2");
-    damage.logManifest(nodeDir("m2"));
+    corruptData.logManifest(nodeDir("m2"));
     cluster.start("m2");
 
     expect(await healed("m2")).not.toBe(before);
@@ -36,7 +36,7 @@ describe("three members with --auto-heal", () => {
   it("replace a member whose young log has lost the only file with its rows", async () => {
     const before = await idOf("m3");
     await cluster.kill("m3");
-    damage.logWalRemoved(nodeDir("m3"));
+    corruptData.logWalRemoved(nodeDir("m3"));
     cluster.start("m3");
 
     expect(await healed("m3")).not.toBe(before);

@@ -104,8 +104,8 @@ whereEtcdIsInstalled("a member whose etcd has another value than the others", ()
     expect(prepared.map(({ exitCode }) => exitCode)).toEqual([0, 0]);
     for (const name of ["m1", "m2"]) await etcd.end(name, "SIGKILL");
     const path = join(members.planOf("m3").dataDir, "member", "snap", "db");
-    const damaged = (await readFile(path, "latin1")).replaceAll("the right value", "the wrong value");
-    await writeFile(path, damaged, "latin1");
+    const corrupt = (await readFile(path, "latin1")).replaceAll("the right value", "the wrong value");
+    await writeFile(path, corrupt, "latin1");
 
     members.startInitialMembers();
     for (const name of members.initialMembers) {

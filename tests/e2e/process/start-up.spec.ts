@@ -168,11 +168,11 @@ describe("a process that cannot start", () => {
     "is a raft-node whose %s database has corruption in %s",
     async (database, files) => {
       const copy = copyOfData();
-      const damaged = readdirSync(join(copy, database)).filter((name) => files.test(name));
-      for (const name of damaged) flipBytes(join(copy, database, name));
+      const corrupt = readdirSync(join(copy, database)).filter((name) => files.test(name));
+      for (const name of corrupt) flipBytes(join(copy, database, name));
       const result = await start(changed(cluster.process("n1").command, { "data-dir": copy }));
 
-      expect(damaged).not.toEqual([]);
+      expect(corrupt).not.toEqual([]);
       const code = database === "state" ? exitCode.fenced : exitCode.dataDirectory;
       expectRefusal(result, code, /damaged|corrupt|lost entries/i);
     },

@@ -322,17 +322,17 @@ describe("a cluster that was destroyed", () => {
     const former = ["--layout", "raft-node", "--cluster-id", full.clusterId.toString(16), ...ids];
     await refuses(restore(join(place, "new"), ...former), "the former cluster");
 
-    const damaged = join(directory.path, "damaged");
-    cpSync(backups, damaged, { recursive: true });
-    const data = join(damaged, full.cluster, last.id, "data");
+    const corrupt = join(directory.path, "damaged");
+    cpSync(backups, corrupt, { recursive: true });
+    const data = join(corrupt, full.cluster, last.id, "data");
     writeFileSync(data, Buffer.alloc(200));
     const half = quorate([
-      ...["restore", "--from", damaged, "--cluster-of", full.cluster, "--layout", "dev"],
+      ...["restore", "--from", corrupt, "--cluster-of", full.cluster, "--layout", "dev"],
       ...["--data-dir", join(place, "other")],
     ]);
     await refuses(half, "Cannot use backup");
     expect(readdirSync(place).toSorted()).toEqual(["full", "link", "other"]);
     expect(readdirSync(join(place, "other"))).toEqual([]);
-    rmSync(damaged, { recursive: true });
+    rmSync(corrupt, { recursive: true });
   }, 180_000);
 });

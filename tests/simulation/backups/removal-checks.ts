@@ -54,14 +54,14 @@ function checkRemoval(world: World, agent: AgentFacts, backup: TrueBackup): void
   if (!isMerged(backup, stored) && !timelines.some((timeline) => timeline.inherits(backup.state)))
     return world.report(`${name} deletes ${backup.id}, which is of another history`);
   // No agent can know of corruption that has come after its last listing.
-  if (world.damagedAt >= access.listedAt && now - world.damagedAt <= NOTICE_MS) return;
+  if (world.corruptAt >= access.listedAt && now - world.corruptAt <= NOTICE_MS) return;
   const before = restorableOf(usable);
   const after = restorableOf(usable.filter((other) => other !== backup));
   for (const other of before) {
     if (other === backup || after.has(other) || isLeftOver(other)) continue;
     // The target has no locks. If this breaks a backup that another agent has just added, that agent must handle it like any other loss.
     if (other.maker !== agent.id && other.at >= access.listedAt) {
-      world.damagedAt = world.disturbedAt = now;
+      world.corruptAt = world.disturbedAt = now;
       continue;
     }
     const violationMessage = `${name} deletes ${backup.id}, which ${other.id} needs`;
@@ -78,7 +78,7 @@ function checkRemoval(world: World, agent: AgentFacts, backup: TrueBackup): void
   for (const { life: timeline } of world.sites) {
     if (timeline === site.life || !losesNewest(({ state }) => state.life === timeline)) continue;
     // To the agent of an abandoned site, this is a loss like any other.
-    if (isReplacedByRecovery(timeline, site.life)) world.damagedAt = world.disturbedAt = now;
+    if (isReplacedByRecovery(timeline, site.life)) world.corruptAt = world.disturbedAt = now;
     else
       world.report(`${name} deletes ${backup.id}, the newest restorable backup of a cluster that still runs`);
   }

@@ -37,7 +37,7 @@ export class RetentionChecks {
     const expired = this.#waiting.has(agent) ? [] : (this.#expired(agent) ?? []);
     const since = time.now();
     // The agent plans with what its last listing has shown.
-    if (expired.length === 0 || world.damagedAt >= agent.access.listedAt) return;
+    if (expired.length === 0 || world.corruptAt >= agent.access.listedAt) return;
     this.#waiting.add(agent);
     time.setTimer(REMOVAL_MS + expired.length * 4 * world.requestMsMax, () => {
       this.#waiting.delete(agent);

@@ -22,7 +22,7 @@ function rotate(keepsFormer: boolean): Accident {
     const key = drawKey(world, former);
     world.key = key;
     world.formerMeans.push({ target, key: old });
-    if (former.length === 0) world.damagedAt = world.time.now();
+    if (former.length === 0) world.corruptAt = world.time.now();
     for (const site of world.sites)
       if (old === undefined || randomChance(world.prng, 0.3)) restartAgents(site);
       else for (const agent of site.agents) agent.useKey(key);
@@ -41,7 +41,7 @@ export const DIRECTORY_ACCIDENTS = {
     for (const [name, blob] of world.target.blobs) stale.blobs.set(name, blob);
     world.formerMeans.push({ target: stale, key: world.key });
     world.target.blobs.clear();
-    world.damagedAt = world.time.now();
+    world.corruptAt = world.time.now();
     for (const agent of site.agents) agent.kill();
     site.firstMachine += 2;
     site.startAgent();
@@ -56,7 +56,7 @@ export const DIRECTORY_ACCIDENTS = {
     if (site.isBeginningAnew) return;
     const mountPoint = new Target(() => world.date());
     site.belowMount = mountPoint;
-    world.damagedAt = time.now();
+    world.corruptAt = time.now();
     if (randomChance(prng, 0.5)) restartAgents(site);
     await world.pass(IN_PROGRESS_MS);
     const earlierBlobs = new Set(mountPoint.blobs.keys());
@@ -73,6 +73,6 @@ export const DIRECTORY_ACCIDENTS = {
       throw new Violation(`${site.name} is ok, though its share is not mounted`);
     world.trace("the share is mounted again");
     site.belowMount = undefined;
-    world.damagedAt = world.disturbedAt = time.now();
+    world.corruptAt = world.disturbedAt = time.now();
   },
 } satisfies Record<string, Accident>;

@@ -32,7 +32,7 @@ export async function checkStatus(
   if (now - (world.target.outage?.at ?? now) > NOTICE_MS)
     throw new Violation(`${site.name} is ok, though the target is dead`);
   if (
-    now - world.damagedAt > NOTICE_MS &&
+    now - world.corruptAt > NOTICE_MS &&
     (site.lives.length === 1 || now - site.lives.at(-1)!.at > NOTICE_MS)
   )
     await checkOkGuarantee(operator, site, status);
@@ -40,7 +40,7 @@ export async function checkStatus(
 
 /** Runs `backup now --begin-anew`, as the status advises after a loss of backups. */
 function requestBeginAnew(world: World, site: Site): void {
-  if (world.damagedAt === -Infinity) throw new Violation(`${site.name} misses backups, though none was lost`);
+  if (world.corruptAt === -Infinity) throw new Violation(`${site.name} misses backups, though none was lost`);
   world.count("the operator begins anew");
   world.disturb();
   site.requestBackup(true, true);

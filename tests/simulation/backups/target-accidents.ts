@@ -19,7 +19,7 @@ function onRandomBlob(fault: (world: World, name: string) => void): Accident {
     if (candidates.length === 0) return;
     const name = randomPick(world.prng, candidates);
     world.trace(`it is ${name}`);
-    world.damagedAt = world.time.now();
+    world.corruptAt = world.time.now();
     fault(world, name);
   };
 }
@@ -37,7 +37,7 @@ function refuse(world: World, name: string): void {
   if (randomChance(world.prng, 0.5)) return;
   endLater(world, [20, 150, 400], `${name} can be read again`, () => {
     world.target.refused.delete(name);
-    world.damagedAt = world.time.now();
+    world.corruptAt = world.time.now();
   });
 }
 
@@ -69,7 +69,7 @@ export const TARGET_ACCIDENTS = {
     };
     const [what, fault] = randomPick(prng, Object.entries(faults));
     world.trace(what);
-    world.damagedAt = world.time.now();
+    world.corruptAt = world.time.now();
     fault();
     await checkRestores(new Operator(world), new Map([[site, await site.status()]]));
   },
@@ -107,7 +107,7 @@ export const TARGET_ACCIDENTS = {
     if (contents.histories.length < 2 || target.refused.size > 0) return;
     const history = randomPick(world.prng, contents.histories);
     world.trace(`it is ${history.id}`);
-    world.damagedAt = world.time.now();
+    world.corruptAt = world.time.now();
     const { usable } = ledger;
     const discardedIds = new Set(history.made.map(({ id }) => id));
     for (const backup of planDiscard(contents, [history]).toReversed()) await repository.remove(backup);

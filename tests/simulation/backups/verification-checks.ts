@@ -35,7 +35,7 @@ export function checkVerified(world: World, { name }: AgentFacts, ids: readonly 
 
 export function checkFailedVerification(world: World, { name, site }: AgentFacts): void {
   world.count("a verification fails");
-  const isTargetHealthy = world.ledger.isSound && world.damagedAt === -Infinity && world.target.outage === undefined;
+  const isTargetHealthy = world.ledger.isSound && world.corruptAt === -Infinity && world.target.outage === undefined;
   if (isTargetHealthy && site.partition === undefined && world.calmMs > CALM_MS / 2)
     world.report(`${name} fails to verify sound backups`);
 }

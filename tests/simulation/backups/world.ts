@@ -37,7 +37,7 @@ export class World<Site extends SiteFacts = SiteFacts> {
   skippedMs = 0;
   /** The times of the last accident, and of the last change of the target that no agent has made. */
   disturbedAt = 0;
-  damagedAt = -Infinity;
+  corruptAt = -Infinity;
   /** A wrong clock may have put a jump of the revision anywhere. */
   hadWrongClock = false;
   #lastId = 0;
@@ -58,7 +58,7 @@ export class World<Site extends SiteFacts = SiteFacts> {
       for (const site of this.sites)
         if (site.isServing && randomChance(this.prng, site.accessChance)) this.changeAccess(site.life);
       // No listing shows bit rot. So for the agents it always counts as fresh corruption that they have not listed yet.
-      if (this.ledger.hasRot(this.target)) this.damagedAt = this.time.now();
+      if (this.ledger.hasRot(this.target)) this.corruptAt = this.time.now();
     });
   }
 

@@ -160,7 +160,7 @@ export class Machine {
         ...{ time: world.time, prng: world.prng, network: world.network, subjects: world.subjects },
         applied: () => undefined,
         spaceAlarm: () => undefined,
-        damaged: (_, why) => world.fail(new HistoryViolation(`${name} differs: ${why}`)),
+        corrupt: (_, why) => world.fail(new HistoryViolation(`${name} differs: ${why}`)),
       },
     );
     member.disks.openLog(clusterId);

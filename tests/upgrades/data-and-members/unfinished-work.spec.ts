@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 
 import { whereEtcdIsInstalled } from "../../compatibility/etcd/etcd-installed";
-import { damage } from "../../e2e/corruption/disk-corruption";
+import { corruptData } from "../../e2e/corruption/disk-corruption";
 import { killAndWait } from "../../harness/child-process";
 import { EtcdMembers } from "../../harness/etcd-members";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
@@ -114,7 +114,7 @@ describe.each([
       await cluster.found();
       const formerId = await operator.idOf("m3");
       await members.kill("m3");
-      damage.logManifest(path());
+      corruptData.logManifest(path());
       members.start("m3");
       await operator.until("data to be set aside", () => existsSync(path("set-aside-1")), 10);
       if (moment === "admission granted")

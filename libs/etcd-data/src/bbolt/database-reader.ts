@@ -1,5 +1,5 @@
 import { compareBytes, equalBytes } from "@quorate/base";
-import { DamagedDatabaseError } from "../file/errors";
+import { CorruptDatabaseError } from "../file/errors";
 import { readMeta, type Meta } from "./meta-page";
 import { Page } from "./page";
 import { BUCKET_FLAG, BUCKET_HEADER_BYTES, PAGE_HEADER_BYTES, readWord, viewOf } from "./page-layout";
@@ -25,7 +25,7 @@ const CACHED_BRANCHES_MAX = 8192;
 
 /**
  * Reads a bbolt database. Keeps only some branch pages and one leaf in memory, whatever the size of the file. Any
- * corruption ends in a {@link DamagedDatabaseError}, never in an endless loop.
+ * corruption ends in a {@link CorruptDatabaseError}, never in an endless loop.
  */
 export class DatabaseReader {
   readonly meta: Meta;
@@ -109,7 +109,7 @@ export class BucketReader {
       for (let index = first; index < leaf.count; index += 1) {
         const element = leaf.leafElement(index);
         if (previousKey !== undefined && compareBytes(previousKey, element.key) >= 0)
-          throw new DamagedDatabaseError("a bucket", "its keys are not in order");
+          throw new CorruptDatabaseError("a bucket", "its keys are not in order");
         previousKey = element.key;
         yield element;
       }
@@ -139,7 +139,7 @@ export class BucketReader {
   #pathTo(chooseChild: (branch: Page) => number): { readonly page: Page; next: number }[] {
     if ("inline" in this.place) {
       if (this.place.inline.kind !== "leaf")
-        throw new DamagedDatabaseError("an inline bucket", "it is not a leaf page");
+        throw new CorruptDatabaseError("an inline bucket", "it is not a leaf page");
       return [{ page: this.place.inline, next: 0 }];
     }
     const { pages, root } = this.place;
@@ -153,8 +153,8 @@ export class BucketReader {
   }
 }
 
-function notATreeError(): DamagedDatabaseError {
-  return new DamagedDatabaseError("a bucket", "its pages don't form a tree");
+function notATreeError(): CorruptDatabaseError {
+  return new CorruptDatabaseError("a bucket", "its pages don't form a tree");
 }
 
 /** The number of the page's keys that are less than `key`. */
@@ -179,7 +179,7 @@ function findChildIndex(branch: Page, key: Uint8Array): number {
 
 function openBucket(pages: PageReader, value: Uint8Array): BucketReader {
   const root = value.length < BUCKET_HEADER_BYTES ? undefined : readWord(viewOf(value), 0);
-  if (root === undefined) throw new DamagedDatabaseError("a bucket", "its root page number is invalid");
+  if (root === undefined) throw new CorruptDatabaseError("a bucket", "its root page number is invalid");
   if (root !== 0) return new BucketReader({ pages, root });
   return new BucketReader({
     pages,
@@ -210,18 +210,18 @@ class PageReader {
   #read(id: number): Page {
     const { readAt, meta } = this.dependencies;
     const location = `page ${id}`;
-    if (id < 2 || id >= meta.highWater) throw new DamagedDatabaseError(location, "there is no such page");
+    if (id < 2 || id >= meta.highWater) throw new CorruptDatabaseError(location, "there is no such page");
     const offset = id * meta.pageBytes;
     const firstPage = readAt(offset, meta.pageBytes);
-    if (firstPage.length < PAGE_HEADER_BYTES) throw new DamagedDatabaseError(location, "the file ends before it");
+    if (firstPage.length < PAGE_HEADER_BYTES) throw new CorruptDatabaseError(location, "the file ends before it");
     const header = viewOf(firstPage);
     if (readWord(header, 0) !== id)
-      throw new DamagedDatabaseError(location, "it contains the number of another page");
+      throw new CorruptDatabaseError(location, "it contains the number of another page");
     const totalBytes = (1 + header.getUint32(12, true)) * meta.pageBytes;
     if (totalBytes > this.options.largestPageBytes || offset + totalBytes > meta.highWater * meta.pageBytes)
-      throw new DamagedDatabaseError(location, `its size of ${totalBytes} bytes is impossible`);
+      throw new CorruptDatabaseError(location, `its size of ${totalBytes} bytes is impossible`);
     const withOverflow = totalBytes === meta.pageBytes ? firstPage : readAt(offset, totalBytes);
-    if (withOverflow.length < totalBytes) throw new DamagedDatabaseError(location, "the file ends in it");
+    if (withOverflow.length < totalBytes) throw new CorruptDatabaseError(location, "the file ends in it");
     return new Page(withOverflow, location);
   }
 }

@@ -1,4 +1,4 @@
-import { DamagedDatabaseError } from "../file/errors";
+import { CorruptDatabaseError } from "../file/errors";
 import {
   fnv64a,
   MAGIC,
@@ -61,7 +61,7 @@ export function readMeta(readAt: ReadAt): Meta {
   const [newest] = metas
     .filter((meta) => meta !== undefined)
     .sort((a, b) => b.transaction - a.transaction);
-  if (newest === undefined) throw new DamagedDatabaseError("meta pages", "both are invalid");
+  if (newest === undefined) throw new CorruptDatabaseError("meta pages", "both are invalid");
   return newest;
 }
 

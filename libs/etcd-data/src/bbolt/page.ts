@@ -1,4 +1,4 @@
-import { DamagedDatabaseError } from "../file/errors";
+import { CorruptDatabaseError } from "../file/errors";
 import { ELEMENT_BYTES, PAGE_HEADER_BYTES, PageFlag, readWord, viewOf } from "./page-layout";
 
 /** An element of a leaf page: a row or a bucket. Key and value are views into the page. */
@@ -59,7 +59,7 @@ export class Page {
     return { key: this.bytes.subarray(keyOffset, end), child };
   }
 
-  #corruptionError(problem: string): DamagedDatabaseError {
-    return new DamagedDatabaseError(this.where, problem);
+  #corruptionError(problem: string): CorruptDatabaseError {
+    return new CorruptDatabaseError(this.where, problem);
   }
 }

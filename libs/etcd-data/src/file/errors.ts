@@ -1,5 +1,5 @@
 /** The file is truncated, partly overwritten, or not a database. */
-export class DamagedDatabaseError extends Error {
+export class CorruptDatabaseError extends Error {
   override readonly name = "DamagedDatabaseError";
   readonly code = "damaged-database";
 
@@ -13,7 +13,7 @@ export class DamagedDatabaseError extends Error {
 }
 
 /** A file of etcd's log is corrupt or missing. etcd doesn't start from such a log either. */
-export class DamagedLogError extends Error {
+export class CorruptLogError extends Error {
   override readonly name = "DamagedLogError";
   readonly code = "damaged-log";
 

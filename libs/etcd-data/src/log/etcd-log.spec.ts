@@ -1,5 +1,5 @@
 import { textOf } from "@quorate/base";
-import { DamagedLogError } from "../file/errors";
+import { CorruptLogError } from "../file/errors";
 import { logFiles, readable, TEST_IDS, type TestRecord } from "../../testing/log-files";
 import { EtcdLog, type LogBookmark } from "./etcd-log";
 import { decodeLoggedRequest } from "./logged-request";
@@ -85,10 +85,10 @@ describe("the log of an etcd member", () => {
       /ends in a record/,
     ],
     ["no file", () => [], /no log/],
-  ])("is refused with %s", (_what, damage, expected) => {
-    const files = damage(logFiles(entries(1, 1, 6), entries(1, 7, 12), entries(1, 13, 18)));
+  ])("is refused with %s", (_what, corrupt, expected) => {
+    const files = corrupt(logFiles(entries(1, 1, 6), entries(1, 7, 12), entries(1, 13, 18)));
     const read = (): EtcdLog => new EtcdLog(readable(files));
-    expect(read).toThrow(DamagedLogError);
+    expect(read).toThrow(CorruptLogError);
     expect(read).toThrow(expected);
   });
 
@@ -126,7 +126,7 @@ describe("a bookmark in a log", () => {
     ["that was set back", [first, entries(1, 4, 5)]],
     ["without its file", [first]],
   ])("is not found in a log %s", (_, files) => {
-    expect(() => new EtcdLog(readable(logFiles(...files)), bookmark)).toThrow(DamagedLogError);
+    expect(() => new EtcdLog(readable(logFiles(...files)), bookmark)).toThrow(CorruptLogError);
   });
 });
 

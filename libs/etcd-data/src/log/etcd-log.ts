@@ -1,6 +1,6 @@
 import { copyOf, EMPTY_BYTES, hexId, parseHexId } from "@quorate/base";
 import { DecodeError } from "@quorate/protocol";
-import { DamagedLogError } from "../file/errors";
+import { CorruptLogError } from "../file/errors";
 import { logRecords, type LogRecord } from "./log-file";
 import { decodeLoggedRequest, type LoggedRequest } from "./logged-request";
 import {
@@ -113,14 +113,14 @@ export class EtcdLog {
       .sort((a, b) => (a.name < b.name ? -1 : 1));
     const contents = readAll(this.files, from);
     if (contents.ids === undefined)
-      throw new DamagedLogError("member/wal, or --wal-dir", "there is no log in it");
+      throw new CorruptLogError("member/wal, or --wal-dir", "there is no log in it");
     this.memberId = contents.ids.memberId;
     this.clusterId = contents.ids.clusterId;
     this.commit = contents.commit;
     this.snapshots = contents.snapshots;
     this.#entries = contents.entries;
     if (from !== undefined && this.#entryAt(from.witness.index)?.checksum !== from.witness.checksum)
-      throw new DamagedLogError(from.file, "the log does not go on from the bookmark");
+      throw new CorruptLogError(from.file, "the log does not go on from the bookmark");
   }
 
   /** The last entry. `undefined`: the log ends with a snapshot, or is empty. */
@@ -142,7 +142,7 @@ export class EtcdLog {
     const first = this.#entries[0];
     if (first === undefined || this.#entries.at(-1)!.index <= index) return [];
     if (first.index > index + 1)
-      throw new DamagedLogError(
+      throw new CorruptLogError(
         "the directory",
         `entries ${index + 1} to ${first.index - 1} are missing: a file of the log is gone`,
       );
@@ -208,7 +208,7 @@ export class EtcdLog {
       }
       const data = openFile.bytes.subarray(offset - openFile.start, offset - openFile.start + length);
       if (data.length < length)
-        throw new DamagedLogError(this.files[file]!.name, "the file has become shorter");
+        throw new CorruptLogError(this.files[file]!.name, "the file has become shorter");
       yield { term, index, data };
     }
   }
@@ -217,7 +217,7 @@ export class EtcdLog {
     const { from } = this;
     const startsBeforeBookmark = from !== undefined && index < from.index;
     if (startsBeforeBookmark && index < from.outlineAfter)
-      throw new DamagedLogError(from.file, `the bookmark lacks the entries behind ${index}`);
+      throw new CorruptLogError(from.file, `the bookmark lacks the entries behind ${index}`);
     const fromBookmark = (startsBeforeBookmark ? from.outline : []).map((text) =>
       toLocatedEntry({ kind: "entry", data: Buffer.from(text, "base64"), offset: 0, frame: 0, checksum: 0 }, 0),
     );
@@ -246,12 +246,12 @@ function readAll(files: readonly EtcdLogFile[], from: LogBookmark | undefined): 
     entries: [],
   };
   if (from !== undefined && files[0]?.name !== from.file)
-    throw new DamagedLogError(from.file, "the file of the bookmark is gone");
+    throw new CorruptLogError(from.file, "the file of the bookmark is gone");
   let checksum = from?.checksum;
   for (const [number, { name, read }] of files.entries()) {
     const previous = files[number - 1];
     if (previous !== undefined && parseSequence(name) !== parseSequence(previous.name) + 1)
-      throw new DamagedLogError(name, "the file before it is missing");
+      throw new CorruptLogError(name, "the file before it is missing");
     const isLast = number === files.length - 1;
     const start = number === 0 ? (from?.frame ?? 0) : 0;
     const records = logRecords(read(start), { name, isLast, checksum, start });
@@ -288,7 +288,7 @@ function addRecord(
     }
   } catch (error) {
     if (error instanceof DecodeError)
-      throw new DamagedLogError(`${name}, byte ${record.offset}`, "a record is malformed");
+      throw new CorruptLogError(`${name}, byte ${record.offset}`, "a record is malformed");
     throw error;
   }
 }
@@ -305,7 +305,7 @@ function addEntry(contents: LogContents, entry: LocatedEntry, name: string): voi
   const first = contents.entries[0]?.index ?? entry.index;
   const position = entry.index - first;
   if (position > contents.entries.length)
-    throw new DamagedLogError(name, `entry ${entry.index} does not follow the one before it`);
+    throw new CorruptLogError(name, `entry ${entry.index} does not follow the one before it`);
   if (position < 0) contents.entries = [];
   else contents.entries.length = position;
   contents.entries.push(entry);

@@ -1,6 +1,6 @@
 import { crc32c } from "@quorate/base";
 import { etcdlog } from "../../gen/log";
-import { DamagedLogError } from "../file/errors";
+import { CorruptLogError } from "../file/errors";
 
 /*
  * A file of etcd's log (WAL) is a sequence of frames, followed by zeros, because etcd allocates the whole file at first:
@@ -60,8 +60,8 @@ export function* logRecords(
   { name, isLast, checksum, start = 0 }: LogFileOptions,
 ): Generator<LogRecord, number, undefined> {
   const view = new DataView(file.buffer, file.byteOffset, file.byteLength);
-  const corruptionError = (position: number, problem: string): DamagedLogError =>
-    new DamagedLogError(`${name}, byte ${start + position}`, problem);
+  const corruptionError = (position: number, problem: string): CorruptLogError =>
+    new CorruptLogError(`${name}, byte ${start + position}`, problem);
   let runningChecksum = checksum ?? 0;
   let position = 0;
   while (position + LENGTH_BYTES <= file.length) {

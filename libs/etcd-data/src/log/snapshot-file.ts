@@ -1,7 +1,7 @@
 import { crc32c } from "@quorate/base";
 import { DecodeError, decodeMessage, unsignedId } from "@quorate/protocol";
 import { etcdlog } from "../../gen/log";
-import { DamagedLogError } from "../file/errors";
+import { CorruptLogError } from "../file/errors";
 import { entryIdOf, type EtcdEntryId } from "./raft-messages";
 
 /** A file `TERM-INDEX.snap` of etcd. It holds the members and the keys of etcd 2 at an index. All other keys are in the database. */
@@ -24,12 +24,12 @@ export function decodeSnapshotFile(name: string, file: Uint8Array): EtcdSnapshot
   try {
     const { checksum, data } = decodeMessage("SnapshotFile", etcdlog.SnapshotFile, file);
     if (data.length === 0 || crc32c(data) !== checksum)
-      throw new DamagedLogError(name, "its checksum is wrong");
+      throw new CorruptLogError(name, "its checksum is wrong");
     const { store, position } = decodeMessage("Snapshot", etcdlog.Snapshot, data);
     const learners = (position?.configuration?.learners ?? []).map((id) => unsignedId(id));
     return { at: entryIdOf(position ?? {}), store, learners };
   } catch (error) {
-    if (error instanceof DecodeError) throw new DamagedLogError(name, "it is malformed");
+    if (error instanceof DecodeError) throw new CorruptLogError(name, "it is malformed");
     throw error;
   }
 }

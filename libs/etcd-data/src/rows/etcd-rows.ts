@@ -6,7 +6,7 @@ import type { QuotaDefinition } from "@quorate/state-machine";
 import { type EtcdAuthRows, decodeQuotaCommand } from "@quorate/wire";
 import { type EtcdLease, decodeLeaseRow } from "./lease-row";
 import { type EtcdRevision, revisionKey, revisionOfKey } from "./revision-key";
-import { DamagedDatabaseError } from "../file/errors";
+import { CorruptDatabaseError } from "../file/errors";
 
 /**
  * Reads the users and roles of an etcd database.
@@ -81,14 +81,14 @@ export interface EtcdChange extends EtcdRevision {
   readonly row: Row;
 }
 
-/** The changes of keys in an etcd database. All methods throw {@link DamagedDatabaseError}. */
+/** The changes of keys in an etcd database. All methods throw {@link CorruptDatabaseError}. */
 export class EtcdHistory {
   readonly #bucket: BucketReader;
 
   constructor(reader: DatabaseReader) {
     const bucket = reader.bucket(EtcdBucket.KEY);
     if (bucket === undefined)
-      throw new DamagedDatabaseError("bucket key", "it is missing, so this is not an etcd database");
+      throw new CorruptDatabaseError("bucket key", "it is missing, so this is not an etcd database");
     this.#bucket = bucket;
   }
 
@@ -140,6 +140,6 @@ export class EtcdHistory {
 function parseRevisionOrThrow(key: Uint8Array): EtcdRevision {
   const revision = revisionOfKey(key);
   if (revision === undefined)
-    throw new DamagedDatabaseError("bucket key", "one of its keys is not a revision");
+    throw new CorruptDatabaseError("bucket key", "one of its keys is not a revision");
   return revision;
 }

@@ -1,5 +1,5 @@
 import { hexOf } from "@quorate/base";
-import { DamagedDatabaseError } from "../file/errors";
+import { CorruptDatabaseError } from "../file/errors";
 import { hasSnapshotDigest } from "./etcd-schema";
 import { decodeLeaseRow, encodeLeaseRow, leaseKey } from "./lease-row";
 import { revisionKey, revisionOfKey } from "./revision-key";
@@ -40,10 +40,10 @@ describe("leases", () => {
   });
 
   it("are corrupt if they are truncated or have impossible fields", () => {
-    expect(() => decodeLeaseRow(Uint8Array.of(8))).toThrow(DamagedDatabaseError);
-    expect(() => decodeLeaseRow(Uint8Array.of(10, 1, 0))).toThrow(DamagedDatabaseError);
-    expect(() => decodeLeaseRow(new Uint8Array(20).fill(0x88))).toThrow(DamagedDatabaseError);
-    expect(() => decodeLeaseRow(new Uint8Array(1026).fill(8))).toThrow(DamagedDatabaseError); // the field `id` five hundred times
+    expect(() => decodeLeaseRow(Uint8Array.of(8))).toThrow(CorruptDatabaseError);
+    expect(() => decodeLeaseRow(Uint8Array.of(10, 1, 0))).toThrow(CorruptDatabaseError);
+    expect(() => decodeLeaseRow(new Uint8Array(20).fill(0x88))).toThrow(CorruptDatabaseError);
+    expect(() => decodeLeaseRow(new Uint8Array(1026).fill(8))).toThrow(CorruptDatabaseError); // the field `id` five hundred times
   });
 
   it("have their ids as keys, including negative ones", () => {

@@ -1,4 +1,4 @@
-import { DamagedDatabaseError } from "../file/errors";
+import { CorruptDatabaseError } from "../file/errors";
 
 /** A lease as etcd stores it. */
 export interface EtcdLease {
@@ -43,7 +43,7 @@ export function encodeLeaseRow(lease: EtcdLease): Uint8Array {
  */
 export function decodeLeaseRow(row: Uint8Array): EtcdLease {
   if (row.length > ROW_BYTES_MAX)
-    throw new DamagedDatabaseError("bucket lease", "it has a row that is not a lease");
+    throw new CorruptDatabaseError("bucket lease", "it has a row that is not a lease");
   const lease = { id: 0n, ttlSeconds: 0n, remainingSeconds: 0n };
   for (let offset = 0; offset < row.length;) {
     const tag = row[offset];
@@ -52,7 +52,7 @@ export function decodeLeaseRow(row: Uint8Array): EtcdLease {
     for (let hasMoreBytes = true; hasMoreBytes; length += 1) {
       const byte = row[offset + 1 + length];
       if (byte === undefined || length === VARINT_BYTES_MAX || (tag! & 0x87) !== 0)
-        throw new DamagedDatabaseError("bucket lease", "it has a row that is not a lease");
+        throw new CorruptDatabaseError("bucket lease", "it has a row that is not a lease");
       value |= BigInt(byte & 0x7f) << BigInt(7 * length);
       hasMoreBytes = byte >= 0x80;
     }

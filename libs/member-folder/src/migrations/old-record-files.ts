@@ -2,7 +2,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { MemberRecord } from "@quorate/lifecycle";
-import { readJsonFileUnlessDamaged } from "@quorate/storage";
+import { readJsonFileUnlessCorrupt } from "@quorate/storage";
 import * as z from "zod";
 import { anchorOf, LOG_DIRECTORY } from "../node/anchor-of";
 import { RECORD_FILE, RECORD_FORMAT } from "../record-schema";
@@ -15,11 +15,11 @@ const FLAT_RECORD_JSON = { format: RECORD_FORMAT, schema: FLAT_RECORD.extend({ f
 
 /** Returns the record of a raft-node's directory in format 1, or `undefined` if it has no file of that format. Changes nothing. */
 export function readOldRecord(dataDir: string): MemberRecord | undefined {
-  const record = readJsonFileUnlessDamaged(join(dataDir, RECORD_FILE), FLAT_RECORD_JSON);
-  const bootstrap = readJsonFileUnlessDamaged(join(dataDir, BOOTSTRAP_FILE), { format: 1, schema: BOOTSTRAP_FILE_SCHEMA });
+  const record = readJsonFileUnlessCorrupt(join(dataDir, RECORD_FILE), FLAT_RECORD_JSON);
+  const bootstrap = readJsonFileUnlessCorrupt(join(dataDir, BOOTSTRAP_FILE), { format: 1, schema: BOOTSTRAP_FILE_SCHEMA });
   const admissionPath = join(dataDir, ADMISSION_FILE);
   const admission = existsSync(admissionPath)
-    ? (readJsonFileUnlessDamaged(admissionPath, { format: 1, schema: ADMISSION }) ?? "corrupt")
+    ? (readJsonFileUnlessCorrupt(admissionPath, { format: 1, schema: ADMISSION }) ?? "corrupt")
     : undefined;
   if ((record ?? bootstrap ?? admission) === undefined) return undefined;
   const hasLog = existsSync(join(dataDir, LOG_DIRECTORY));

@@ -67,7 +67,7 @@ describe("AnchorFile", () => {
 
     using anchor = SlottedAnchor.open(new AnchorFile(path));
     expect(anchor.found).toEqual(record);
-    expect(anchor.damagedSlots).toBe(1);
+    expect(anchor.corruptSlots).toBe(1);
   });
 
   it("names the file that can't be read", () => {

@@ -5,11 +5,11 @@ import * as z from "zod";
 import { parseStoredJson, writeJsonFile } from "@quorate/storage";
 
 /** The part of a member that is corrupt. "state" can be fetched from other members. "log" can't: it holds what this member has acknowledged. */
-export type DamagedPart = "state" | "log";
+export type CorruptPart = "state" | "log";
 
 /** Says why a member must not run with its data. It is stored as a marker file beside the data, which only an operator's command removes. */
 export interface FenceMark {
-  readonly part: DamagedPart;
+  readonly part: CorruptPart;
   /** The corruption, as a text for people. */
   readonly why: string;
   /** When the member was fenced, in ISO 8601. */

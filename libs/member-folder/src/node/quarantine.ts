@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import { fileSystemOf } from "@quorate/options";
 import { asideNames, freeAsideName, moveInto } from "./aside";
-import type { DamagedPart } from "./fence-mark";
-import { DAMAGED_STATE_PREFIX as STATE_PREFIX, quarantinedAt } from "./recover-member";
+import type { CorruptPart } from "./fence-mark";
+import { CORRUPT_STATE_PREFIX as STATE_PREFIX, quarantinedAt } from "./recover-member";
 
 const QUARANTINE_PREFIX = "set-aside-";
 /** The name of the quarantine directory until everything has been moved into it. */
@@ -43,7 +43,7 @@ export function quarantinedIn(dataDir: string): string[] {
 /** Returns why the corrupt part must not be quarantined and fetched again now. */
 export function hindranceOnDisk(
   dataDir: string,
-  part: DamagedPart,
+  part: CorruptPart,
   {
     perHourMax,
     now,

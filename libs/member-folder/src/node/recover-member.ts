@@ -11,7 +11,7 @@ export class RecoveryRefusedError extends Error {
 }
 
 const STATE = "state";
-export const DAMAGED_STATE_PREFIX = "state.damaged-";
+export const CORRUPT_STATE_PREFIX = "state.damaged-";
 /** The prefix of an empty file whose name records when a corrupt state was quarantined. It needs no disk space, and survives a copy of the directory. */
 const QUARANTINE_TIME_PREFIX = "set-aside-at-";
 /** A raft-node's record of the writes that its state may have lost. Without this file it may have lost any. */
@@ -36,7 +36,7 @@ export function recoverMember(dataDir: string): string | undefined {
   if (marker.part !== "state" || marker.isOnlyCopy) {
     throw new RecoveryRefusedError(`Cannot recover it. ${explainFence(dataDir, marker)}`);
   }
-  const quarantinePath = join(dataDir, freeAsideName(dataDir, DAMAGED_STATE_PREFIX));
+  const quarantinePath = join(dataDir, freeAsideName(dataDir, CORRUPT_STATE_PREFIX));
   const hasState = existsSync(join(dataDir, STATE));
   if (hasState) renameSync(join(dataDir, STATE), quarantinePath);
   syncDirectory(dataDir); // first, so that a crash can't leave a corrupt state without its fence

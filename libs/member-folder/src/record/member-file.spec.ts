@@ -33,10 +33,10 @@ describe("member.json", () => {
     ["half of it", (text: string) => text.slice(0, text.length / 2)],
     ["another id", (text: string) => text.replace("fffffffffffffff0", "somebody")],
     ["nothing", () => ""],
-  ])("with %s is reported as corrupt, not as missing", async (_what, damage) => {
+  ])("with %s is reported as corrupt, not as missing", async (_what, corrupt) => {
     await writeMember(dataDir, MEMBER);
     const path = join(dataDir, "member.json");
-    writeFileSync(path, damage(readFileSync(path, "utf8")));
+    writeFileSync(path, corrupt(readFileSync(path, "utf8")));
     expect(() => readMember(dataDir)).toThrow(StoredMemberError);
   });
 });

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { messageOf } from "@quorate/base";
 import { replaceFileAsync } from "@quorate/files";
 import type { Identity } from "@quorate/lifecycle";
-import { DamagedJsonError, readJsonFile, StorageFormatError, storedJson } from "@quorate/storage";
+import { CorruptJsonError, readJsonFile, StorageFormatError, storedJson } from "@quorate/storage";
 import { StoredMemberError } from "../errors";
 import { unnotedForceOf } from "../migrations/unnoted-force";
 import { IDENTITY } from "../record-schema";
@@ -24,7 +24,7 @@ export function readMember(dataDir: string): Identity | undefined {
     return { ...stored, forced: forced ?? undefined };
   } catch (error) {
     if (error instanceof StorageFormatError) throw error;
-    if (!(error instanceof DamagedJsonError))
+    if (!(error instanceof CorruptJsonError))
       throw new StoredMemberError(`Cannot read the identity of this member: ${messageOf(error)}`);
     throw new StoredMemberError(
       `${join(dataDir, MEMBER_FILE)}, which has the identity of this member, is corrupt (${messageOf(error)}). The data beside it may be whole. ` +

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { hasErrorCode } from "@quorate/base";
 import { NO_RECORD, type MemberRecord } from "@quorate/lifecycle";
-import { jsonWithIds, readJsonFileUnlessDamaged, writeJsonFile } from "@quorate/storage";
+import { jsonWithIds, readJsonFileUnlessCorrupt, writeJsonFile } from "@quorate/storage";
 import { readOldRecord, removeOldFiles } from "../migrations/old-record-files";
 import { anchorOf, LOG_DIRECTORY } from "../node/anchor-of";
 import { RECORD, RECORD_FILE, RECORD_FORMAT } from "../record-schema";
@@ -56,7 +56,7 @@ export function hasBegun(dataDir: string): boolean {
 }
 
 function storedRecord(dataDir: string): MemberRecord | undefined {
-  return readJsonFileUnlessDamaged(join(dataDir, RECORD_FILE), RECORD_JSON) ?? readOldRecord(dataDir);
+  return readJsonFileUnlessCorrupt(join(dataDir, RECORD_FILE), RECORD_JSON) ?? readOldRecord(dataDir);
 }
 
 /** Infers the record when there is no usable file. A member with a log may have voted. A corrupt record may have held an id that the leader granted, so the id in the anchor is used then. */

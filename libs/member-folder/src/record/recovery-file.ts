@@ -1,5 +1,5 @@
 /* eslint-disable quorate/no-blocking-calls -- small files, read at the start or in a command */
-import { DamagedJsonError, readJsonFile, type JsonFormat } from "@quorate/storage";
+import { CorruptJsonError, readJsonFile, type JsonFormat } from "@quorate/storage";
 import { StoredMemberError } from "../errors";
 
 export const RECOVERY_FORMAT = 1;
@@ -15,7 +15,7 @@ export function readRecoveryFile<T>(path: string, kind: JsonFormat<T>): T | unde
   try {
     return readJsonFile(path, kind);
   } catch (error) {
-    if (!(error instanceof DamagedJsonError)) throw error;
+    if (!(error instanceof CorruptJsonError)) throw error;
     throw new StoredMemberError(
       `${path}, a record of quorate recover, is corrupt (${error.message}). The data beside it may be whole. Delete the file, and run quorate recover again if it had not finished.`,
     );

@@ -3,7 +3,7 @@ import { at, LoneMember, term } from "../../testing/lone-member";
 
 const whole = logOf([1, 1, 2]);
 /** The log has terms [1,1]. It once had entry 3 of term 2, and the member may have acknowledged it. */
-const damaged = (): LoneMember => new LoneMember({ terms: [1, 1], term: 2, repairUntil: idAt(whole, 3) });
+const corrupt = (): LoneMember => new LoneMember({ terms: [1, 1], term: 2, repairUntil: idAt(whole, 3) });
 
 describe("a member whose log has lost its end", () => {
   it.each<[string, readonly number[], boolean]>([
@@ -12,7 +12,7 @@ describe("a member whose log has lost its end", () => {
     ["holds the lost entries", [1, 1, 2], true],
     ["ends in a later term", [1, 3], true],
   ])("votes for a candidate whose log %s %j: %s", (_, terms, granted) => {
-    const one = damaged();
+    const one = corrupt();
     one.tick(10);
     const last = idAt(logOf(terms), terms.length);
     one.receive(2, { kind: "pre-vote", term: term(4), last, committed: undefined });
@@ -22,7 +22,7 @@ describe("a member whose log has lost its end", () => {
   });
 
   it("does not campaign, even if its leader asks it to", () => {
-    const one = damaged();
+    const one = corrupt();
     expect(one.tickUntilCampaign()).toBe(Infinity);
     one.receive(2, { kind: "heartbeat", term: term(2), round: 1, commit: at(0) });
     one.receive(2, { kind: "timeout-now", term: term(2) });
@@ -30,14 +30,14 @@ describe("a member whose log has lost its end", () => {
   });
 
   it("answers no reads", () => {
-    const one = damaged();
+    const one = corrupt();
     one.receive(2, { kind: "heartbeat", term: term(2), round: 1, commit: at(0) });
     const id = one.read();
     expect(one.did("read-failed")).toMatchObject([{ ids: [id], reason: "no-leader" }]);
   });
 
   it("ends the repair once its disk holds the lost entries again, not before", () => {
-    const one = damaged();
+    const one = corrupt();
     one.holdsWrites = true;
     one.receive(2, append(whole, 2, 3, { term: 2, commit: 0 }));
     expect(one.status.repairUntil).toEqual(idAt(whole, 3));

@@ -93,7 +93,7 @@ describe("appending at a follower", () => {
       entries: [{ ...entry, data: utf8("damaged") }],
     };
     expect(receive(raft, message).filter(({ kind }) => kind === "persist" || kind === "send")).toEqual([]);
-    expect(raft.status()).toMatchObject({ damagedAppends: 1, last: { index: 0 } });
+    expect(raft.status()).toMatchObject({ corruptAppends: 1, last: { index: 0 } });
   });
 
   it.each([
@@ -106,14 +106,14 @@ describe("appending at a follower", () => {
     const entry = { ...log[1]!, ...change } as Entry;
     const entries = [{ ...entry, chain: crcChainHash(log[0]!.chain, entry) }];
     receive(raft, { ...append(log, 1, 1, { term: 2, commit: 0 }), entries });
-    expect(raft.status()).toMatchObject({ damagedAppends: 1, last: { index: 1 } });
+    expect(raft.status()).toMatchObject({ corruptAppends: 1, last: { index: 1 } });
   });
 
   it("drops a message that skips entries which it holds", () => {
     const log = logOf([1, 1, 1]);
     const raft = followerWith(log, 1);
     receive(raft, { ...append(log, 0, 0, { term: 1, commit: 0 }), entries: log.slice(2) });
-    expect(raft.status().damagedAppends).toBe(1);
+    expect(raft.status().corruptAppends).toBe(1);
   });
 
   it.each([

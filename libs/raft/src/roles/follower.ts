@@ -20,7 +20,7 @@ export class FollowerRole implements RoleBehaviour {
   readonly #transitions: Transitions;
   readonly #reads: ForwardedReads;
   readonly #incomingSnapshot: IncomingSnapshot;
-  readonly #onDamage: () => void;
+  readonly #onCorruption: () => void;
   #leader: MemberId | undefined;
   /** For how many more ticks a `timeout-now` waits until this member may campaign. After that, the leader has given up its transfer. */
   #timeoutNowTicksLeft = 0;
@@ -31,14 +31,14 @@ export class FollowerRole implements RoleBehaviour {
     dependencies: {
       readonly transitions: Transitions;
       readonly incoming: IncomingSnapshot;
-      readonly onDamage: () => void;
+      readonly onCorruption: () => void;
     },
   ) {
     this.#member = member;
     this.#leader = leader;
     this.#transitions = dependencies.transitions;
     this.#incomingSnapshot = dependencies.incoming;
-    this.#onDamage = dependencies.onDamage;
+    this.#onCorruption = dependencies.onCorruption;
     const { pendingReadsMax, electionTimeoutTicks } = member.options;
     const limits = { pendingMax: pendingReadsMax, timeoutTicks: electionTimeoutTicks };
     this.#reads = new ForwardedReads(limits, { nextId: () => member.nextRequestId() });
@@ -142,7 +142,7 @@ export class FollowerRole implements RoleBehaviour {
   #append(from: MemberId, message: AppendMessage): void {
     this.#onLeaderMessage(from);
     const outcome = appendEntries(this.#member, message);
-    if (outcome.kind === "damaged") return this.#onDamage();
+    if (outcome.kind === "damaged") return this.#onCorruption();
     if (outcome.kind === "accepted") return this.#accept(from, message.round, outcome.match);
     const { term } = this.#member;
     this.#member.send(from, { kind: "append-response", term, round: message.round, outcome });

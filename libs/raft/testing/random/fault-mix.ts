@@ -26,7 +26,7 @@ export interface FaultMix {
   readonly shrinks: boolean;
   /** The fraction of crashes that happen between two messages of a turn, and of those that lose the state although it was synced. */
   readonly midTurn: number;
-  readonly damage: number;
+  readonly stateLoss: number;
   /** The fraction of crashes that lose the end of the log although it was synced. */
   readonly rot: number;
   /** The fraction of inputs that tell a member that its leader is gone. */
@@ -57,7 +57,7 @@ export function drawFaultMix(prng: Prng): FaultMix {
     transfer: sometimes(0.5, 0.02),
     shrinks: randomChance(prng, 0.3),
     midTurn: sometimes(0.5, 1),
-    damage: sometimes(0.5, 0.5),
+    stateLoss: sometimes(0.5, 0.5),
     rot: sometimes(0.5, 0.5),
     emit: sometimes(0.5, 0.02),
     hold: sometimes(0.6, 0.02),

@@ -67,11 +67,11 @@ export class RandomCrashes {
     member.reachDisk(counts);
     // The state machine's own writes are not synced either, so it restarts at any earlier applied index.
     const durable = Math.min(this.#durablyApplied.get(member.id) ?? 0, member.disk.applied);
-    const isLost = durable > 0 && this.#shouldCorrupt(member, lossChance ?? mix.damage);
+    const isLost = durable > 0 && this.#shouldCorrupt(member, lossChance ?? mix.stateLoss);
     const applied = isLost ? 0 : randomInteger(prng, durable, member.disk.applied);
     member.crash(applied as LogIndex);
     this.#durablyApplied.set(member.id, member.disk.applied);
-    if (this.#isStateDamaged(member)) occurrences.note("damaged state");
+    if (this.#isStateCorrupt(member)) occurrences.note("damaged state");
     const { entries } = member.disk;
     if (entries.length === 0 || !this.#shouldCorrupt(member, lossChance ?? mix.rot)) return;
     occurrences.note("lost entries");
@@ -102,18 +102,18 @@ export class RandomCrashes {
     return this.#retired.has(id);
   }
 
-  isDamaged(member: SimulatedMember): boolean {
-    return member.disk.isCut || this.#isStateDamaged(member);
+  isCorrupt(member: SimulatedMember): boolean {
+    return member.disk.isCut || this.#isStateCorrupt(member);
   }
 
-  #isStateDamaged({ disk }: SimulatedMember): boolean {
+  #isStateCorrupt({ disk }: SimulatedMember): boolean {
     return disk.applied < disk.compacted.index;
   }
 
   /** True if the intact members are a majority: otherwise no leader could be elected. */
   canLead(configuration: Configuration, without: readonly SimulatedMember[] = []): boolean {
     const intactMembers = this.#cluster.members.filter(
-      (member) => !this.isDamaged(member) && !without.includes(member),
+      (member) => !this.isCorrupt(member) && !without.includes(member),
     );
     return isQuorum(
       configuration,

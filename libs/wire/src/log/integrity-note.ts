@@ -7,7 +7,7 @@ export interface EffectDigest {
   readonly hash: number;
 }
 
-export interface Damage {
+export interface Corruption {
   /** The incarnation of the corrupt member in which the corruption was found. A later one may be intact. */
   readonly incarnation: number;
   /** An explanation for people. */
@@ -23,9 +23,9 @@ export interface IntegrityNote {
   /** Asks for the digest at this index. */
   readonly effectsWanted?: number;
   /** The leader has found corruption in the receiver's data. The receiver must stop serving requests. */
-  readonly receiverDamaged?: Damage;
+  readonly receiverCorrupt?: Corruption;
   /** The sender has found corruption in its own data and is about to stop. */
-  readonly senderDamaged?: Damage;
+  readonly senderCorrupt?: Corruption;
   /** The sender can't apply an entry. The leader writes this report into the log. */
   readonly applyReport?: ApplyReport;
 }
@@ -36,31 +36,31 @@ type WireIntegrityFields = Pick<
 >;
 
 export function encodeIntegrityNote(message: IntegrityNote): WireIntegrityFields {
-  const { effects, effectsWanted, receiverDamaged, senderDamaged, applyReport } = message;
+  const { effects, effectsWanted, receiverCorrupt, senderCorrupt, applyReport } = message;
   return {
     effects: effects ?? null,
     effectsWanted: effectsWanted ?? 0,
-    receiverDamaged: receiverDamaged ?? null,
-    senderDamaged: senderDamaged ?? null,
+    receiverDamaged: receiverCorrupt ?? null,
+    senderDamaged: senderCorrupt ?? null,
     applyReport: applyReport === undefined ? null : applyReportToWire(applyReport),
   };
 }
 
 /** Reads the integrity message from a Raft envelope. Returns `undefined` if it has none. */
 export function decodeIntegrityNote(wire: WireIntegrityFields): IntegrityNote | undefined {
-  const { effects, receiverDamaged, senderDamaged, applyReport } = wire;
+  const { effects, receiverDamaged: receiverCorrupt, senderDamaged: senderCorrupt, applyReport } = wire;
   const effectsWanted = counterOf(wire.effectsWanted, "index");
-  if (!effects && effectsWanted === 0 && !receiverDamaged && !senderDamaged && !applyReport) return undefined;
+  if (!effects && effectsWanted === 0 && !receiverCorrupt && !senderCorrupt && !applyReport) return undefined;
   return {
     ...(effects ? { effects: { index: counterOf(effects.index, "index"), hash: effects.hash ?? 0 } } : {}),
     ...(effectsWanted > 0 ? { effectsWanted } : {}),
-    ...(receiverDamaged ? { receiverDamaged: corruptionFromWire(receiverDamaged) } : {}),
-    ...(senderDamaged ? { senderDamaged: corruptionFromWire(senderDamaged) } : {}),
+    ...(receiverCorrupt ? { receiverCorrupt: corruptionFromWire(receiverCorrupt) } : {}),
+    ...(senderCorrupt ? { senderCorrupt: corruptionFromWire(senderCorrupt) } : {}),
     ...(applyReport ? { applyReport: applyReportFromWire(applyReport) } : {}),
   };
 }
 
-function corruptionFromWire({ incarnation, why }: quorate.raft.v1.Damage.$Properties): Damage {
+function corruptionFromWire({ incarnation, why }: quorate.raft.v1.Damage.$Properties): Corruption {
   return { incarnation: incarnation ?? 0, why: why ?? "" };
 }
 

@@ -97,14 +97,14 @@ const message: fc.Arbitrary<Message> = fc.oneof(
   }),
 );
 
-const damage = fc.record({ incarnation: uint32, why: fc.string() });
+const corruption = fc.record({ incarnation: uint32, why: fc.string() });
 const integrity = fc
   .record(
     {
       effects: fc.record({ index, hash: uint32 }),
       effectsWanted: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
-      receiverDamaged: damage,
-      senderDamaged: damage,
+      receiverCorrupt: corruption,
+      senderCorrupt: corruption,
     },
     { requiredKeys: [] },
   )

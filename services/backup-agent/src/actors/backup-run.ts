@@ -1,5 +1,5 @@
 import {
-  BackupDamagedError,
+  BackupCorruptError,
   BackupUnreadableError,
   chainOf,
   linksOf,
@@ -268,7 +268,7 @@ export class BackupRun {
     try {
       return await stateDigest(this.dependencies.repository.read(backup));
     } catch (error) {
-      if (error instanceof BackupDamagedError || error instanceof BackupUnreadableError) return undefined;
+      if (error instanceof BackupCorruptError || error instanceof BackupUnreadableError) return undefined;
       throw error;
     }
   }

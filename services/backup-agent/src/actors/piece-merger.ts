@@ -1,5 +1,5 @@
 import {
-  BackupDamagedError,
+  BackupCorruptError,
   BackupUnreadableError,
   inParallel,
   mergeBackups,
@@ -91,7 +91,7 @@ export class PieceMerger {
       catalog.add(merged);
       logger.debug("merged pieces", { id: merged.id, pieces: merged.stream?.pieces });
     } catch (error) {
-      const isAboutOneBackup = error instanceof BackupDamagedError || error instanceof BackupUnreadableError;
+      const isAboutOneBackup = error instanceof BackupCorruptError || error instanceof BackupUnreadableError;
       const unusable = isAboutOneBackup && parts.find(({ id }) => id === error.backup);
       if (!unusable) throw error;
       logger.error("backup cannot be used", { id: unusable.id, reason: error.message });

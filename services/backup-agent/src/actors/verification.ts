@@ -5,7 +5,7 @@
  * checked here: the newest chain against a hash that a member computes now, and each earlier chain against the full backup that follows it.
  */
 import {
-  BackupDamagedError,
+  BackupCorruptError,
   BackupUnreadableError,
   chainInStream,
   chainOf,
@@ -55,7 +55,7 @@ type ChainToVerify = Pick<BackupChain<BackupRecord>, "chain" | "revision" | "ind
 /** Backups don't record verifications. So an agent's first one goes back a day, with an hour to spare. */
 const FIRST_LOOK_BACK_MS = 25 * 60 * 60 * 1000;
 /** These errors say that the backups are wrong, and not that the store or the scratch directory has failed. */
-export const DAMAGE_CODES = ["backup-damaged", "hash-mismatch", "replay-mismatch", "restore", "event-format"];
+export const CORRUPTION_CODES = ["backup-damaged", "hash-mismatch", "replay-mismatch", "restore", "event-format"];
 
 export class Verification {
   /** Chains that ended before this time are not checked, in milliseconds since 1970. */
@@ -86,11 +86,11 @@ export class Verification {
   /** Makes sure that nothing is built on a chain that has failed. If no single backup is to blame, its first and its last one count as corrupt. */
   #markChainUnusable(chain: readonly BackupRecord[], error: unknown): void {
     const { catalog } = this.dependencies;
-    if (error instanceof BackupDamagedError || error instanceof BackupUnreadableError) {
+    if (error instanceof BackupCorruptError || error instanceof BackupUnreadableError) {
       const named = catalog.backups.find(({ id }) => id === error.backup);
       if (named !== undefined) return catalog.distrust(named, error);
     }
-    if (!hasErrorCode(error, DAMAGE_CODES)) return;
+    if (!hasErrorCode(error, CORRUPTION_CODES)) return;
     for (const end of new Set([...chain.slice(0, 1), ...chain.slice(-1)])) {
       // A segment may have been merged meanwhile.
       const backup =
@@ -99,7 +99,7 @@ export class Verification {
       if (backup !== undefined)
         catalog.distrust(
           backup,
-          new BackupDamagedError(backup.id, `its verification failed: ${messageOf(error)}`),
+          new BackupCorruptError(backup.id, `its verification failed: ${messageOf(error)}`),
         );
     }
   }
@@ -129,7 +129,7 @@ export class Verification {
       try {
         if (await this.#checkChainBefore(full, progress)) count += 1;
       } catch (error) {
-        if (hasErrorCode(error, DAMAGE_CODES)) this.#checked.add(full.id);
+        if (hasErrorCode(error, CORRUPTION_CODES)) this.#checked.add(full.id);
         this.#markChainUnusable([], error);
         throw error;
       }
@@ -165,7 +165,7 @@ export class Verification {
         .slice(earlier.indexOf(base))
         .find((backup) => isSameStream(backup, full) && !links.has(backup.id));
     if (afterGap)
-      throw new BackupDamagedError(
+      throw new BackupCorruptError(
         afterGap.id,
         `the changes before it, up to revision ${afterGap.sinceRevision}, are missing`,
       );

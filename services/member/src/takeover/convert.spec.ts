@@ -41,7 +41,7 @@ describe("a conversion after a start that was killed", () => {
     await expect(open.copy.catchUp(() => Promise.resolve(directory.log))).rejects.toThrow("killed");
   }
 
-  async function damage(options: Options): Promise<void> {
+  async function corrupt(options: Options): Promise<void> {
     await copyOneStep(options);
     writeFileSync(join(options.nodeDir, "state", "CURRENT"), "MANIFEST-999999\n");
   }
@@ -53,7 +53,7 @@ describe("a conversion after a start that was killed", () => {
       /^going on from the data that an earlier start has converted$/,
     ],
     ["begins anew if the log was applied already", convert, /^converting all data/],
-    ["begins anew if the copy is damaged", damage, /are not used.*converting all data/s],
+    ["begins anew if the copy is damaged", corrupt, /are not used.*converting all data/s],
   ])("%s", async (_title, killedStart, said) => {
     const options = directoryOfEtcd("killed");
     await killedStart(options);

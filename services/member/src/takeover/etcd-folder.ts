@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { hexId } from "@quorate/base";
 import {
-  DamagedLogError,
+  CorruptLogError,
   decodeSnapshotFile,
   EtcdLog,
   isLogFileName,
@@ -60,7 +60,7 @@ export class EtcdDirectory {
     try {
       return new EtcdDirectory(paths, bookmark);
     } catch (error) {
-      if (bookmark === undefined || !(error instanceof DamagedLogError)) throw error;
+      if (bookmark === undefined || !(error instanceof CorruptLogError)) throw error;
       return new EtcdDirectory(paths);
     }
   }
@@ -120,7 +120,7 @@ export class EtcdDirectory {
     try {
       return openLog(this.places, logNames(this.places), bookmark).memberId === this.memberId;
     } catch (error) {
-      if (error instanceof DamagedLogError) return false;
+      if (error instanceof CorruptLogError) return false;
       throw error;
     }
   }
@@ -153,7 +153,7 @@ export function lastLogFile(paths: Pick<EtcdPlaces, "log">): EtcdLog | undefined
       if (file.last !== undefined) return file;
     } catch (error) {
       // etcd can't run with a corrupt log, and Quorate doesn't need it any more.
-      if (error instanceof DamagedLogError) return undefined;
+      if (error instanceof CorruptLogError) return undefined;
       throw error;
     }
   }
@@ -185,7 +185,7 @@ function newestSnapshot(directory: string, log: EtcdLog): EtcdSnapshotFile | und
       const isKnown = log.snapshots.some((known) => known.term === term && known.index === index);
       if (isKnown && index <= log.commit) return snapshot;
     } catch (error) {
-      if (!(error instanceof DamagedLogError)) throw error;
+      if (!(error instanceof CorruptLogError)) throw error;
     }
   }
   return undefined;

@@ -3,7 +3,7 @@ import { mkdirSync, rmSync, statSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { messageOf, pause } from "@quorate/base";
-import { DamagedLogError, type LogBookmark } from "@quorate/etcd-data";
+import { CorruptLogError, type LogBookmark } from "@quorate/etcd-data";
 import { RESTORED_TERM } from "@quorate/lifecycle";
 import {
   StoredMemberError,
@@ -119,7 +119,7 @@ export async function readRunningEtcd(
     try {
       return EtcdDirectory.read(paths, bookmark);
     } catch (error) {
-      const mayBeTransient = error instanceof DamagedLogError || (error as NodeJS.ErrnoException).code === "ENOENT";
+      const mayBeTransient = error instanceof CorruptLogError || (error as NodeJS.ErrnoException).code === "ENOENT";
       if (!mayBeTransient || attempt === READ_ATTEMPTS) throw error;
       await pause(POLL_MS);
     }

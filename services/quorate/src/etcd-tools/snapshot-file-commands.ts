@@ -1,5 +1,5 @@
 import {
-  DamagedDatabaseError,
+  CorruptDatabaseError,
   DatabaseReader,
   fileHash,
   InputFile,
@@ -147,7 +147,7 @@ async function withDatabase<T>(
     refuseStaleDatabase(file, reader, flags);
     return await use(reader);
   } catch (cause) {
-    if (!(cause instanceof DamagedDatabaseError)) throw cause;
+    if (!(cause instanceof CorruptDatabaseError)) throw cause;
     throw new CommandError(`${file.path} is corrupt, or not a snapshot: ${cause.where}: ${cause.what}.`, 1, {
       cause,
     });

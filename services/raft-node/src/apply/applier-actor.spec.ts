@@ -503,10 +503,10 @@ describe("an exception while one answer is made", () => {
     const { actor, state } = build();
     apply(actor, [entry(1, [put("a", "1")])]);
     actor.turnEnded();
-    const damaged = (): never => {
+    const corrupt = (): never => {
       throw new StorageCorruptionError("a block does not match its checksum");
     };
-    Object.assign(state.store, { get: damaged, getMany: damaged });
+    Object.assign(state.store, { get: corrupt, getMany: corrupt });
     read(actor, 7, 1, "not cached");
     expect(() => actor.turnEnded()).toThrow(StorageCorruptionError);
   });

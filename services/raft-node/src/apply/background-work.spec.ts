@@ -272,12 +272,12 @@ describe("BackgroundWork", () => {
     batch.del("latest", utf8("k"));
     batch.write({ sync: false });
     const { revision } = bench.stateMachine.position;
-    const [whole, damaged] = [new Bench().overwrite(5), bench].map((each) => {
+    const [whole, corrupt] = [new Bench().overwrite(5), bench].map((each) => {
       const id = each.ask({ kind: "hash-state", revision });
       each.time.advance(1000);
       return each.hash(id)?.hash;
     });
-    expect(damaged).not.toBe(whole);
+    expect(corrupt).not.toBe(whole);
   });
 
   it("ends the wait for a compaction after the timeout", () => {

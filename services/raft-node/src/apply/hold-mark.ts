@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs in the applier thread */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { DamagedJsonError, readJsonFile, writeJsonFile } from "@quorate/storage";
+import { CorruptJsonError, readJsonFile, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
 
 /** A durable record of the entry that this member has reported as one that it can't apply, with the attempt number of its last report. */
@@ -39,7 +39,7 @@ export class FileHoldMarks implements HoldMarks {
     try {
       return readJsonFile(this.#path, HOLD_JSON);
     } catch (error) {
-      throw error instanceof DamagedJsonError
+      throw error instanceof CorruptJsonError
         ? new SyntaxError(`${this.#path} is corrupt: ${error.message}`)
         : error;
     }

@@ -245,7 +245,7 @@ describe("PeerLink", () => {
 
   it("hears of the corruption of a member that can't start, and so tells no version", () => {
     const { time, network, b } = build();
-    const integrity = { senderDamaged: { incarnation: 1, why: "a checksum differs" } };
+    const integrity = { senderCorrupt: { incarnation: 1, why: "a checksum differs" } };
     network
       .connect("someone")
       .publish(SUBJECTS.raft(A, B), envelope({ clusterVersionMax: 0, messages: [], integrity }));

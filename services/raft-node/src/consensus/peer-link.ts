@@ -242,7 +242,7 @@ export class PeerLink {
       return "its sender does not match its subject";
     const { clusterVersion = 0, clusterVersionMax = clusterVersion } = envelope;
     // A member that is too corrupt to start reports no version.
-    if (isOldVersion(clusterVersionMax) && envelope.integrity?.senderDamaged === undefined)
+    if (isOldVersion(clusterVersionMax) && envelope.integrity?.senderCorrupt === undefined)
       return "the build of its sender is too old to work beside this one: stop that member, and start it with this build";
     const { incarnation, bootNonce } = envelope;
     if (sender === undefined || incarnation > sender.incarnation) {

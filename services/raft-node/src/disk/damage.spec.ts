@@ -1,5 +1,5 @@
 import { StorageCorruptionError, StorageWriteError } from "@quorate/storage";
-import { isDamage } from "./damage";
+import { isCorruption } from "./damage";
 
 describe("isDamage", () => {
   it.each<[string, unknown]>([
@@ -11,7 +11,7 @@ describe("isDamage", () => {
     ],
     ["an error that follows from one", new Error("m", { cause: new StorageCorruptionError("m") })],
   ])("knows %s", (_what, error) => {
-    expect(isDamage(error)).toBe(true);
+    expect(isCorruption(error)).toBe(true);
   });
 
   it.each<[string, unknown]>([
@@ -19,6 +19,6 @@ describe("isDamage", () => {
     ["a bug", new TypeError("undefined is not a function")],
     ["nothing at all", undefined],
   ])("does not take %s for corruption", (_what, error) => {
-    expect(isDamage(error)).toBe(false);
+    expect(isCorruption(error)).toBe(false);
   });
 });

@@ -1,23 +1,23 @@
 import { hasErrorCode } from "@quorate/base";
-import type { DamagedPart } from "@quorate/member-folder";
+import type { CorruptPart } from "@quorate/member-folder";
 import { StorageCorruptionError, StorageError } from "@quorate/storage";
 
 /** The corrupt part of a member's data, and the reason. */
-export interface FoundDamage {
-  readonly part: DamagedPart;
+export interface DetectedCorruption {
+  readonly part: CorruptPart;
   readonly why: string;
 }
 
 /** Codes of errors that mean that stored bytes have changed. The second one is the engine's own, in case it was not translated. */
-const DAMAGE_CODES: readonly unknown[] = ["storage-corruption", "LEVEL_CORRUPTION"];
+const CORRUPTION_CODES: readonly unknown[] = ["storage-corruption", "LEVEL_CORRUPTION"];
 
 /** Whether an error, or one of its causes, means corrupt data. */
-export function isDamage(error: unknown): boolean {
-  return hasErrorCode(error, DAMAGE_CODES);
+export function isCorruption(error: unknown): boolean {
+  return hasErrorCode(error, CORRUPTION_CODES);
 }
 
 /** The state is so corrupt that it can't be opened. */
-export class DamagedStateError extends Error {
+export class CorruptStateError extends Error {
   override readonly name = "DamagedStateError";
   readonly code = "storage-corruption";
 
@@ -43,7 +43,7 @@ const FATAL_CODES: readonly unknown[] = [
 
 /** Whether a request may have caused an exception while its entry was applied. If so, this member can go on. */
 export function isRequestFault(error: unknown): boolean {
-  if (error instanceof StorageError || isDamage(error)) return false;
+  if (error instanceof StorageError || isCorruption(error)) return false;
   const { code, message } = (error ?? {}) as { readonly code?: unknown; readonly message?: unknown };
   if (FATAL_CODES.includes(code)) return false;
   return !(error instanceof RangeError && /allocation failed/i.test(String(message)));

@@ -14,7 +14,7 @@ const WHY = "a block is damaged";
 class Bench {
   readonly time = new VirtualTime();
   readonly notes: [MemberId, IntegrityNote][] = [];
-  readonly ownDamage: string[] = [];
+  readonly ownCorruption: string[] = [];
   role: Role = "leader";
   term = 1 as Term;
   voters = [SELF, B, C];
@@ -32,7 +32,7 @@ class Bench {
         view: () => this.#view(),
         clock: this.time,
         logger: SILENT_LOGGER,
-        damaged: (why) => void this.ownDamage.push(why),
+        onCorrupt: (why) => void this.ownCorruption.push(why),
       },
     );
     this.tick();
@@ -89,7 +89,7 @@ describe("CorruptionMonitor", () => {
     bench.hear(B, 2, 20);
     bench.hear(C, 1, 10);
     bench.tick();
-    expect([bench.said(), bench.alarms, bench.ownDamage]).toEqual([[], [], []]);
+    expect([bench.said(), bench.alarms, bench.ownCorruption]).toEqual([[], [], []]);
   });
 
   it("asks all members for the hash at the index where one differs, and tells the minority to fence itself", () => {
@@ -98,7 +98,7 @@ describe("CorruptionMonitor", () => {
     expect(bench.said()).toEqual([[C, { effectsWanted: 2 }]]);
     bench.hear(C, 2, 20);
     const why = expect.stringMatching(/differ at log index 2/) as string;
-    expect(bench.said()).toEqual([[B, { receiverDamaged: { incarnation: 4, why } }]]);
+    expect(bench.said()).toEqual([[B, { receiverCorrupt: { incarnation: 4, why } }]]);
     bench.tick();
     expect(bench.corrupt).toEqual([B]);
   });
@@ -125,7 +125,7 @@ describe("CorruptionMonitor", () => {
     const bench = new Bench().apply();
     bench.hear(B, 1, 11);
     bench.hear(C, 1, 11);
-    expect(bench.ownDamage).toEqual([expect.stringMatching(/log index 1/)]);
+    expect(bench.ownCorruption).toEqual([expect.stringMatching(/log index 1/)]);
   });
 
   it("compares a member that is ahead once it has applied the same index", () => {
@@ -168,7 +168,7 @@ describe("CorruptionMonitor", () => {
     const bench = new Bench().apply();
     bench.role = "follower";
     bench.tick();
-    bench.monitor.heard(B, 4, { senderDamaged: { incarnation: 4, why: WHY } });
+    bench.monitor.heard(B, 4, { senderCorrupt: { incarnation: 4, why: WHY } });
     bench.tick();
     expect(bench.alarms).toEqual([]);
     bench.role = "leader";
@@ -179,7 +179,7 @@ describe("CorruptionMonitor", () => {
 
   it("clears the alarm once the member agrees after a restart, and not before", () => {
     const bench = new Bench().apply();
-    bench.monitor.heard(B, 4, { senderDamaged: { incarnation: 4, why: WHY } });
+    bench.monitor.heard(B, 4, { senderCorrupt: { incarnation: 4, why: WHY } });
     bench.tick();
     bench.hear(B, 1, 10, 4); // a late message from the time before it ended
     bench.tick();
@@ -195,7 +195,7 @@ describe("CorruptionMonitor", () => {
   it("forgets the corruption if another leader has cleared its alarm", () => {
     const bench = new Bench();
     bench.role = "follower";
-    bench.monitor.heard(B, 1, { senderDamaged: { incarnation: 1, why: WHY } });
+    bench.monitor.heard(B, 1, { senderCorrupt: { incarnation: 1, why: WHY } });
     bench.tick();
     bench.alarms = [{ type: "corrupt", memberId: B }];
     bench.tick();
@@ -209,7 +209,7 @@ describe("CorruptionMonitor", () => {
 
   it("does not warn a corrupt member after its restart, because it may be healthy", () => {
     const bench = new Bench().apply();
-    bench.monitor.heard(B, 4, { senderDamaged: { incarnation: 4, why: WHY } });
+    bench.monitor.heard(B, 4, { senderCorrupt: { incarnation: 4, why: WHY } });
     bench.said();
     bench.monitor.heard(B, 5, {});
     bench.tick();
@@ -241,16 +241,16 @@ describe("CorruptionMonitor", () => {
 
   it("fences this member if others report corruption in this start, not in an earlier one", () => {
     const bench = new Bench();
-    bench.monitor.heard(B, 1, { receiverDamaged: { incarnation: 6, why: WHY } });
-    expect(bench.ownDamage).toEqual([]);
-    bench.monitor.heard(B, 1, { receiverDamaged: { incarnation: 7, why: WHY } });
-    expect(bench.ownDamage).toEqual([expect.stringContaining(WHY)]);
+    bench.monitor.heard(B, 1, { receiverCorrupt: { incarnation: 6, why: WHY } });
+    expect(bench.ownCorruption).toEqual([]);
+    bench.monitor.heard(B, 1, { receiverCorrupt: { incarnation: 7, why: WHY } });
+    expect(bench.ownCorruption).toEqual([expect.stringContaining(WHY)]);
   });
 
   it("tells all members of its own corruption before it ends", () => {
     const bench = new Bench();
     bench.monitor.announce(WHY);
-    const note = { senderDamaged: { incarnation: 7, why: WHY } };
+    const note = { senderCorrupt: { incarnation: 7, why: WHY } };
     expect(bench.said()).toEqual([
       [B, note],
       [C, note],

@@ -4,7 +4,7 @@ import { membersOf, isMajority } from "@quorate/quorum";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import type { AlarmRequest, AppliedPosition } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
-import type { Damage, EffectDigest, IntegrityNote } from "@quorate/wire";
+import type { Corruption, EffectDigest, IntegrityNote } from "@quorate/wire";
 import type { AlarmClearing } from "../space/space-alarm";
 import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { EffectComparison, EffectHistory } from "./effect-comparison";
@@ -25,7 +25,7 @@ export interface CorruptionMonitorDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Called when other members have found that this member's state is wrong. It must then fence itself. */
-  readonly damaged: (why: string) => void;
+  readonly onCorrupt: (why: string) => void;
 }
 
 /** How long members may differ without a majority before writes are stopped. Long enough for several heartbeats. */
@@ -37,7 +37,7 @@ const NO_MEMBER = 0n;
 export class CorruptionMonitor {
   readonly #history = new EffectHistory();
   readonly #comparison: EffectComparison;
-  readonly #corruptMembers = new Map<MemberId, Damage>();
+  readonly #corruptMembers = new Map<MemberId, Corruption>();
   /** The newest start of each member from which a message has come. */
   readonly #incarnations = new Map<MemberId, number>();
   /** The members whose hash has equalled this member's since it became leader. */
@@ -81,12 +81,12 @@ export class CorruptionMonitor {
 
   heard(from: MemberId, incarnation: number, report: IntegrityNote): void {
     this.#incarnations.set(from, incarnation);
-    const { effects, effectsWanted, receiverDamaged, senderDamaged } = report;
+    const { effects, effectsWanted, receiverCorrupt, senderCorrupt } = report;
     if (effects !== undefined) this.#compare(from, effects);
     if (effectsWanted !== undefined) this.#sendEffectHash(from, effectsWanted);
-    if (senderDamaged !== undefined) this.#recordCorruption(from, senderDamaged);
-    if (receiverDamaged?.incarnation === this.options.incarnation) {
-      this.dependencies.damaged(`member ${hexId(from)} has found that ${receiverDamaged.why}`);
+    if (senderCorrupt !== undefined) this.#recordCorruption(from, senderCorrupt);
+    if (receiverCorrupt?.incarnation === this.options.incarnation) {
+      this.dependencies.onCorrupt(`member ${hexId(from)} has found that ${receiverCorrupt.why}`);
     }
   }
 
@@ -103,7 +103,7 @@ export class CorruptionMonitor {
     this.#mismatchState = "settled";
     for (const member of verdict.members) {
       const incarnation = this.#incarnations.get(member) ?? 0;
-      if (member === this.options.memberId) this.dependencies.damaged(why);
+      if (member === this.options.memberId) this.dependencies.onCorrupt(why);
       else this.#recordCorruption(member, { incarnation, why });
     }
     this.#notifyCorruptMembers();
@@ -112,9 +112,9 @@ export class CorruptionMonitor {
   /** Notifies the other members that this one is corrupt and about to exit, so that the leader raises the alarm. */
   announce(why: string): void {
     const { memberId, incarnation } = this.options;
-    const senderDamaged = { incarnation, why };
+    const senderCorrupt = { incarnation, why };
     for (const to of membersOf(this.dependencies.view().raft.configuration)) {
-      if (to !== memberId) this.dependencies.peers.note(to, { senderDamaged });
+      if (to !== memberId) this.dependencies.peers.note(to, { senderCorrupt });
     }
   }
 
@@ -167,9 +167,9 @@ export class CorruptionMonitor {
       this.#consistentMembers.delete(from);
       return;
     }
-    const damage = this.#corruptMembers.get(from);
+    const corruption = this.#corruptMembers.get(from);
     // Equal hashes prove nothing until the member has restarted: the corruption may be elsewhere in its data.
-    if (damage !== undefined && (this.#incarnations.get(from) ?? 0) <= damage.incarnation) return;
+    if (corruption !== undefined && (this.#incarnations.get(from) ?? 0) <= corruption.incarnation) return;
     this.#corruptMembers.delete(from);
     this.#consistentMembers.add(from);
   }
@@ -205,14 +205,14 @@ export class CorruptionMonitor {
     if (effects !== undefined) this.dependencies.peers.note(to, { effects });
   }
 
-  #recordCorruption(member: MemberId, damage: Damage): void {
+  #recordCorruption(member: MemberId, corruption: Corruption): void {
     const known = this.#corruptMembers.get(member);
-    if (known !== undefined && known.incarnation >= damage.incarnation) return;
-    this.#corruptMembers.set(member, damage);
+    if (known !== undefined && known.incarnation >= corruption.incarnation) return;
+    this.#corruptMembers.set(member, corruption);
     this.#consistentMembers.delete(member);
     this.dependencies.logger.error("the data of a member are corrupt: it must stop", {
       member: hexId(member),
-      why: damage.why,
+      why: corruption.why,
     });
   }
 
@@ -224,9 +224,9 @@ export class CorruptionMonitor {
 
   /** Notifies the corrupt members. This is repeated until such a member has exited or restarted. */
   #notifyCorruptMembers(): void {
-    for (const [member, damage] of this.#corruptMembers) {
-      if (this.#incarnations.get(member) === damage.incarnation)
-        this.dependencies.peers.note(member, { receiverDamaged: damage });
+    for (const [member, corruption] of this.#corruptMembers) {
+      if (this.#incarnations.get(member) === corruption.incarnation)
+        this.dependencies.peers.note(member, { receiverCorrupt: corruption });
     }
   }
 

@@ -20,7 +20,7 @@ import type { HardState } from "@quorate/raft";
 import { StorageLockedError, type LogIdentity, type LogStart, type LogStorage } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { drawTokenKey } from "@quorate/tokens";
-import { isDamage } from "../disk/damage";
+import { isCorruption } from "../disk/damage";
 import { reanchor } from "../startup/force-new-cluster/force-new-cluster";
 import { planInPlaceRecovery } from "../startup/force-new-cluster/plan-new-cluster";
 import { ownerAndEndOf } from "./measure-data";
@@ -52,7 +52,7 @@ export async function recoverInPlace(
   );
   if (failure instanceof StorageLockedError) return "locked";
   // Corruption is left to the start, which reports it. After any other failure, such as a full disk, the recovery intent must stay.
-  if (log === undefined && !isDamage(failure)) throw failure;
+  if (log === undefined && !isCorruption(failure)) throw failure;
   return await continueLog(log, records, {
     readOrder: () => readInPlaceOrder(nodeDir),
     removeOrder: () => removeInPlaceOrder(nodeDir),

@@ -4,7 +4,7 @@ import type { Anchor, AnchorRecord, LogPosition, LogStart, LogStorage } from "@q
 export interface AnchorFindings {
   readonly record: AnchorRecord | undefined;
   /** How many of its two slots are corrupt. */
-  readonly damagedSlots: number;
+  readonly corruptSlots: number;
   /** The entry in the log at the anchor's index. `undefined`: it is missing, or compacted. */
   readonly inLog: LogPosition | undefined;
 }
@@ -15,15 +15,15 @@ export interface AnchorFindings {
  * @throws {StorageCorruptionError} that entry is corrupt.
  */
 export function anchorFindings(anchor: Anchor, log: Pick<LogStorage, "start" | "read">): AnchorFindings {
-  const { found: record, damagedSlots } = anchor;
-  if (record === undefined) return { record, damagedSlots, inLog: undefined };
+  const { found: record, corruptSlots } = anchor;
+  if (record === undefined) return { record, corruptSlots, inLog: undefined };
   const { compacted, compactedChain } = log.start;
   const { index } = record.last;
   if (index === compacted.index)
-    return { record, damagedSlots, inLog: { at: compacted, chain: compactedChain } };
+    return { record, corruptSlots, inLog: { at: compacted, chain: compactedChain } };
   const entry = index <= endOf(log.start).at.index ? log.read(index, index, 1)[0] : undefined;
   const inLog = entry && { at: { term: entry.term, index: entry.index }, chain: entry.chain };
-  return { record, damagedSlots, inLog };
+  return { record, corruptSlots, inLog };
 }
 
 /** Returns the last entry of the log. */

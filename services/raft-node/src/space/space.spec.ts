@@ -258,11 +258,11 @@ describe("the log", () => {
 
   it("has one line for each alarm that is raised or cleared", () => {
     const bench = new Bench(undefined);
-    const [full, damaged] = [
+    const [full, corrupt] = [
       { type: "no-space", memberId: 1n },
       { type: "corrupt", memberId: 2n },
     ] as [Alarm, Alarm];
-    for (const alarms of [[full], [{ ...full }], [full, damaged], []]) {
+    for (const alarms of [[full], [{ ...full }], [full, corrupt], []]) {
       bench.alarms = alarms;
       bench.run(1, 0);
     }

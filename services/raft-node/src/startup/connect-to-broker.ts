@@ -39,7 +39,7 @@ export function connectToBroker(
  * Tells the other members about corruption that kept this one from starting, so that the leader raises the alarm. Errors
  * are only logged, because this process must end even without a broker.
  */
-export async function announceDamage(
+export async function announceCorruption(
   options: NodeOptions,
   start: LogStart,
   why: string,
@@ -51,7 +51,7 @@ export async function announceDamage(
   try {
     await using transport = await connectToBroker(options, { purpose: "damage", waitMs: 0, logger });
     const subjects = new Subjects(options.cluster);
-    const integrity = { senderDamaged: { incarnation, why } };
+    const integrity = { senderCorrupt: { incarnation, why } };
     for (const to of membersOf(configuration)) {
       if (to === memberId) continue;
       const envelope = {

@@ -8,7 +8,7 @@ import {
   TransportConfigurationError,
 } from "@quorate/transport-nats";
 import { EXIT } from "../exit-codes";
-import { DamagedStateError } from "../disk/damage";
+import { CorruptStateError } from "../disk/damage";
 import { ThreadStartError } from "../threads/thread-ref";
 
 /** Errors of the file system that last until an operator corrects the path or its permissions. */
@@ -28,7 +28,7 @@ export function startExitCode(error: Error): number {
     error instanceof TransportConfigurationError
   )
     return EXIT.brokerDenied;
-  if (hasCode(error, "fenced") || error instanceof DamagedStateError) return EXIT.fenced;
+  if (hasCode(error, "fenced") || error instanceof CorruptStateError) return EXIT.fenced;
   if (hasCode(error, "member-identity")) return EXIT.dataDirectory;
   if (hasCode(error, "join-refused")) return EXIT.brokerDenied;
   if (hasCode(error, "join-unanswered")) return EXIT.brokerUnavailable;

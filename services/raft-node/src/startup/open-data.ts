@@ -11,8 +11,8 @@ import type { Logger } from "@quorate/telemetry";
 import { ReaderFallback } from "../answers/reader-fallback";
 import { endOf } from "../log/log-end";
 import type { LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
-import { announceDamage } from "./connect-to-broker";
-import { DamagedStateError, isDamage } from "../disk/damage";
+import { announceCorruption } from "./connect-to-broker";
+import { CorruptStateError, isCorruption } from "../disk/damage";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { NodeOptions } from "../options";
 import type { LogFindings } from "../threads/log-writer-port";
@@ -72,19 +72,19 @@ export async function openData(
   const logWriter = openLog(options, begun, dependencies);
   stack.defer(() => logWriter.close());
   const logState = await logWriter.started();
-  logDamage(logState, logger);
+  logCorruption(logState, logger);
   const bootNonce = randomInt(2 ** 32);
   const announce = (why: string): Promise<void> =>
-    announceDamage(options, logState.start, why, { logger, bootNonce });
+    announceCorruption(options, logState.start, why, { logger, bootNonce });
   dependencies.logRead(announce);
 
   const { thread, applier } = openState(options, logState.start, stack, dependencies);
   const state = await thread.started().catch(async (error: unknown) => {
     const { message } = error as Error;
-    if (!isDamage(error)) throw error;
+    if (!isCorruption(error)) throw error;
     await announce(message);
     const isOnlyVoter = logState.start.configuration.incoming.length <= 1;
-    throw new DamagedStateError(message, isOnlyVoter && logState.start.compacted.index > 0);
+    throw new CorruptStateError(message, isOnlyVoter && logState.start.compacted.index > 0);
   });
   const decision: StartDecision = decideStart(options.dataDir, { ...logState, ...state });
   const { incarnation, hardState, promised: repairTarget } = decision;
@@ -193,14 +193,14 @@ function openState(
 }
 
 /** Logs corruption that the engine would skip silently. */
-function logDamage({ damagedWal, anchor }: LogFindings, logger: Logger): void {
-  for (const damage of damagedWal) {
-    if (damage.kind === "rot")
+function logCorruption({ corruptWal, anchor }: LogFindings, logger: Logger): void {
+  for (const corruption of corruptWal) {
+    if (corruption.kind === "rot")
       logger.error("the write-ahead log is corrupt: intact records after a corrupt one are dropped", {
-        ...damage,
+        ...corruption,
       });
-    else logger.warn("the write-ahead log ends in the middle of a record, as after a crash", { ...damage });
+    else logger.warn("the write-ahead log ends in the middle of a record, as after a crash", { ...corruption });
   }
-  if (anchor.record !== undefined && anchor.damagedSlots > 0)
+  if (anchor.record !== undefined && anchor.corruptSlots > 0)
     logger.warn("one of the two copies of the anchor is corrupt, as after a crash; the other one is used");
 }

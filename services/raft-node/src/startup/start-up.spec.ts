@@ -19,7 +19,7 @@ interface Given {
   readonly logVote?: bigint;
   readonly anchor?: (Partial<AnchorRecord> & { readonly last: EntryId }) | undefined;
   readonly anchored?: boolean;
-  readonly damagedSlots?: number;
+  readonly corruptSlots?: number;
   readonly applied?: EntryId;
   /** The first entry of each term in the log. By default the applied entry is in the log. */
   readonly termRuns?: readonly EntryId[];
@@ -63,7 +63,7 @@ function findings(given: Given): StartFindings {
     start,
     anchor: {
       record,
-      damagedSlots: given.damagedSlots ?? 0,
+      corruptSlots: given.corruptSlots ?? 0,
       inLog: inLog && { at: inLog, chain: chainOf(inLog) },
     },
     position: {
@@ -162,9 +162,9 @@ describe("How a member may start", () => {
 
   it("is refused if the anchor is missing, but a directory from before anchors gets its first one", () => {
     expect(() => decide({ anchored: true })).toThrow(/"anchor" is missing/);
-    expect(() => decide({ anchored: true, damagedSlots: 2 })).toThrow(/corrupt in both/);
+    expect(() => decide({ anchored: true, corruptSlots: 2 })).toThrow(/corrupt in both/);
     expect(decide({ anchored: false }).promised).toBeUndefined();
-    expect(decide({ anchored: false, damagedSlots: 1 }).promised).toBeUndefined(); // the first write of the anchor was cut off
+    expect(decide({ anchored: false, corruptSlots: 1 }).promised).toBeUndefined(); // the first write of the anchor was cut off
   });
 
   it("is refused with the anchor of another member", () => {

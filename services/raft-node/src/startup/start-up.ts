@@ -51,7 +51,7 @@ export interface StartDecision {
 export function decideStart(dataDir: string, stored: StartFindings): StartDecision {
   const { start, anchor, position, membership } = stored;
   const { record } = anchor;
-  if (record === undefined && start.anchored) throw missingAnchorError(dataDir, anchor.damagedSlots);
+  if (record === undefined && start.anchored) throw missingAnchorError(dataDir, anchor.corruptSlots);
   if (record !== undefined) expectSameMember(dataDir, start, record);
   if (record !== undefined) expectSameHistory(dataDir, start, record, anchor.inLog);
 
@@ -156,8 +156,8 @@ function isOnlyVoter({ incoming, outgoing }: Configuration, member: MemberId): b
   return incoming.length > 0 && [...incoming, ...outgoing].every((voter) => voter === member);
 }
 
-function missingAnchorError(dataDir: string, damagedSlots: number): StorageCorruptionError {
-  const problem = damagedSlots > 0 ? "is corrupt in both of its copies" : "is missing";
+function missingAnchorError(dataDir: string, corruptSlots: number): StorageCorruptionError {
+  const problem = corruptSlots > 0 ? "is corrupt in both of its copies" : "is missing";
   return corruptionError(dataDir, `the file "anchor" ${problem}, and with it the last term and vote of this member`);
 }
 

@@ -1,6 +1,6 @@
 import type { HardState, LogIndex, MemberId, Term } from "@quorate/raft";
 import type { LogStart } from "@quorate/storage";
-import type { WalDamage } from "@quorate/storage-rocksdb";
+import type { WalCorruption } from "@quorate/storage-rocksdb";
 import type { LogWriterBegun, LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
 import type { AnchorFindings } from "../log/log-end";
 import type { LaneCodec } from "./lane";
@@ -11,7 +11,7 @@ import type { RecordReader } from "./records";
 export interface LogFindings {
   readonly start: LogStart;
   readonly anchor: AnchorFindings;
-  readonly damagedWal: readonly WalDamage[];
+  readonly corruptWal: readonly WalCorruption[];
 }
 
 /** The codec for messages to the log writer. Writes are records, except the rare one that restarts the log. */

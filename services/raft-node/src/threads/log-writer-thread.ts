@@ -35,7 +35,7 @@ void runThread(LOG_WRITER_CODECS, async (data: LogWriterThreadData, reports) => 
   const { directory: dataDir, create, options, expected, meters, memory } = data;
   const directory = join(dataDir, LOG_DIRECTORY);
   // eslint-disable-next-line quorate/no-blocking-calls -- runs in the log writer thread, or before the member starts
-  const damagedWal = existsSync(directory) ? checkWal(directory) : [];
+  const corruptWal = existsSync(directory) ? checkWal(directory) : [];
   const anchor = SlottedAnchor.open(new AnchorFile(join(dataDir, ANCHOR_FILE)));
   const storage = await (create === undefined
     ? RocksLogStorage.open({ directory, ...memory }, expected).catch((error: unknown) => {
@@ -51,7 +51,7 @@ void runThread(LOG_WRITER_CODECS, async (data: LogWriterThreadData, reports) => 
         throw error;
       }));
   const anchorWriter = new AnchorKeeper(options, { anchor, storage, clock: systemClock });
-  const opened: LogFindings = { start: storage.start, anchor: anchorFindings(anchor, storage), damagedWal };
+  const opened: LogFindings = { start: storage.start, anchor: anchorFindings(anchor, storage), corruptWal };
   return {
     actor: new LogWriterActor(options, {
       storage,

@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { randomPick, type Prng } from "@quorate/base";
 
-import { damage, stateDamage, type Damage } from "../../../e2e/corruption/disk-corruption";
+import { corruptData, stateCorruption, type Corruption } from "../../../e2e/corruption/disk-corruption";
 import { eventually } from "../../../harness/eventually";
 import { brokerOf } from "../../../harness/process-tree";
 import { shuffled } from "../nemesis";
@@ -15,7 +15,7 @@ export type Injury = (typeof INJURIES)[number];
 
 const BROKER_REPLACED_MS = 10_000;
 
-const DAMAGES: Readonly<Record<Exclude<Injury, "hang-broker">, Readonly<Record<string, Damage>>>> = {
+const CORRUPTIONS: Readonly<Record<Exclude<Injury, "hang-broker">, Readonly<Record<string, Corruption>>>> = {
   "wipe-disk": {
     "no folder": (memberDir) => rmSync(memberDir, { recursive: true }),
     "an empty folder": (memberDir) => {
@@ -23,8 +23,8 @@ const DAMAGES: Readonly<Record<Exclude<Injury, "hang-broker">, Readonly<Record<s
       mkdirSync(memberDir, { mode: 0o700 });
     },
   },
-  "damage-state": { ...stateDamage, stateWalFlip: damage.stateWalFlip },
-  "damage-log": Object.fromEntries(Object.entries(damage).filter(([name]) => name.startsWith("log"))),
+  "damage-state": { ...stateCorruption, stateWalFlip: corruptData.stateWalFlip },
+  "damage-log": Object.fromEntries(Object.entries(corruptData).filter(([name]) => name.startsWith("log"))),
 };
 
 /** The path of the copy of a member's disk from before the fault. */
@@ -46,7 +46,7 @@ export async function injure(
   const descriptions = [...victims].map(async ([name, fault]) => {
     const how = await (fault === "hang-broker"
       ? hangBroker(cluster, name)
-      : corruptDisk(cluster, name, DAMAGES[fault], prng));
+      : corruptDisk(cluster, name, CORRUPTIONS[fault], prng));
     return `${fault} of ${name} (${how})`;
   });
   return (await Promise.all(descriptions)).join(" and ");
@@ -75,18 +75,18 @@ async function hangBroker(cluster: KeptMembers, name: string): Promise<string> {
 async function corruptDisk(
   cluster: KeptMembers,
   name: string,
-  damages: Readonly<Record<string, Damage>>,
+  corruptions: Readonly<Record<string, Corruption>>,
   prng: Prng,
 ): Promise<string> {
   const memberDir = cluster.memberDir(name);
-  const order = shuffled(prng, Object.keys(damages));
+  const order = shuffled(prng, Object.keys(corruptions));
   // A graceful stop leaves other files than a crash.
   await cluster.kept(name).kill(randomPick(prng, ["SIGKILL", "SIGKILL", "SIGTERM"] as const));
   rmSync(diskCopyPath(cluster, name), { recursive: true, force: true });
   cpSync(memberDir, diskCopyPath(cluster, name), { recursive: true, filter: (path) => !path.endsWith(".sock") });
   const applied = order.find((what) => {
     try {
-      damages[what]!(damages === DAMAGES["wipe-disk"] ? memberDir : join(memberDir, "member"));
+      corruptions[what]!(corruptions === CORRUPTIONS["wipe-disk"] ? memberDir : join(memberDir, "member"));
       return true;
     } catch (error) {
       if ((error as Error).message.startsWith("There is no file")) return false;

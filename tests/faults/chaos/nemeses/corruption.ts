@@ -4,7 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 
 import { randomPick } from "@quorate/base";
 
-import { damage, type Damage } from "../../../e2e/corruption/disk-corruption";
+import { corruptData, type Corruption } from "../../../e2e/corruption/disk-corruption";
 import { run } from "../../../harness/child-process";
 import { eventually } from "../../../harness/eventually";
 import { leaderOf, memberAt } from "../../../harness/member-states";
@@ -18,16 +18,16 @@ const STATUS_TIMEOUT_MS = 2000;
 const WRITES_MS = 500;
 
 /** The kinds of corruption. A member recovers from them by itself, or, if only its state is corrupt, by `quorate member recover`. */
-const DAMAGES: Readonly<Record<string, Damage>> = {
-  "a bit of its log": damage.logWalFlip,
-  "a bit near the end of its log": damage.logWalFlipNearEnd,
-  "a stretch of its log": damage.logWalErased,
-  "half of its log": damage.logWalCut,
-  "the last bytes of its log": damage.logWalTorn,
-  "the newest file of its log": damage.logWalRemoved,
-  "a slot of its anchor": damage.anchorSlot,
-  "a bit of its state": damage.stateWalFlip,
-  "the newest file of its state": damage.stateWalRemoved,
+const CORRUPTIONS: Readonly<Record<string, Corruption>> = {
+  "a bit of its log": corruptData.logWalFlip,
+  "a bit near the end of its log": corruptData.logWalFlipNearEnd,
+  "a stretch of its log": corruptData.logWalErased,
+  "half of its log": corruptData.logWalCut,
+  "the last bytes of its log": corruptData.logWalTorn,
+  "the newest file of its log": corruptData.logWalRemoved,
+  "a slot of its anchor": corruptData.anchorSlot,
+  "a bit of its state": corruptData.stateWalFlip,
+  "the newest file of its state": corruptData.stateWalRemoved,
   "what its state begins with": (memberDir) =>
     writeFileSync(join(memberDir, "state", "CURRENT"), "MANIFEST-that-is-not-there\n"),
 };
@@ -45,8 +45,8 @@ export function corruption(context: Scene): Nemesis {
       await recovered(context, victim!);
       await pause(WRITES_MS);
       await cluster.tell("kill", victim!);
-      const kind = randomPick(prng, Object.keys(DAMAGES));
-      const description = corruptFiles(DAMAGES[kind]!, cluster.memberDir(victim!)) ? kind : `nothing (no ${kind})`;
+      const kind = randomPick(prng, Object.keys(CORRUPTIONS));
+      const description = corruptFiles(CORRUPTIONS[kind]!, cluster.memberDir(victim!)) ? kind : `nothing (no ${kind})`;
       await cluster.tell("start", victim!);
       return `damaged ${description} of ${victim}`;
     },
@@ -57,7 +57,7 @@ export function corruption(context: Scene): Nemesis {
 }
 
 /** @returns Whether there was a file to corrupt. */
-function corruptFiles(corrupt: Damage, memberDir: string): boolean {
+function corruptFiles(corrupt: Corruption, memberDir: string): boolean {
   try {
     corrupt(memberDir);
     // The corruption is on the disk itself, so a power loss doesn't undo it.

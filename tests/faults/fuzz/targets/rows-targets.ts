@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
-import { BackupDamagedError, BackupFormatError, backupId, decodeManifest } from "@quorate/backup";
+import { BackupCorruptError, BackupFormatError, backupId, decodeManifest } from "@quorate/backup";
 import { concatBytes, crc32, crc32c, InvariantError, textOf, utf8, writeUint32 } from "@quorate/base";
-import { DamagedDatabaseError, decodeLeaseRow, encodeLeaseRow } from "@quorate/etcd-data";
+import { CorruptDatabaseError, decodeLeaseRow, encodeLeaseRow } from "@quorate/etcd-data";
 import { readRows, writtenDatabase } from "../../../../libs/etcd-data/testing/written-database";
 import { EventFormatError, type Event, type LeaseId, type Revision } from "@quorate/mvcc";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
@@ -266,7 +266,7 @@ export const rowsTargets: readonly FuzzTarget[] = [
   fuzzTarget({
     name: "backup-manifest",
     decode: decodeSealedManifest,
-    declares: [BackupDamagedError, BackupFormatError],
+    declares: [BackupCorruptError, BackupFormatError],
     seeds: () => [manifestBody()],
   }),
   fuzzTarget({
@@ -288,7 +288,7 @@ export const rowsTargets: readonly FuzzTarget[] = [
     name: "bbolt",
     // Reading must end for any file: each page at most once, and rows in order.
     decode: (input) => readRows(input),
-    declares: [DamagedDatabaseError],
+    declares: [CorruptDatabaseError],
     // Many rows may refer to the same value. Each has a view of it, not a copy.
     heapPerByte: 64 * 1024,
     seeds: () => [
@@ -307,7 +307,7 @@ export const rowsTargets: readonly FuzzTarget[] = [
   fuzzTarget({
     name: "bbolt-lease",
     decode: decodeLeaseRow,
-    declares: [DamagedDatabaseError],
+    declares: [CorruptDatabaseError],
     encode: encodeLeaseRow,
     seeds: () => [
       encodeLeaseRow({ id: 7n, ttlSeconds: 60n, remainingSeconds: 0n }),

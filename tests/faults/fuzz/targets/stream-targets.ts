@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { Duplex } from "node:stream";
 import { ChunkPool, concatBytes, readUint32, utf8, VirtualTime } from "@quorate/base";
-import { BackupDamagedError, BackupFormatError, BackupKeyError } from "@quorate/backup";
+import { BackupCorruptError, BackupFormatError, BackupKeyError } from "@quorate/backup";
 import { encodeHeaders, Http2Connection, PREFACE, type Http2Stream } from "@quorate/grpc";
 import { decodeData, encodeData } from "../../../../libs/backup/src/data-file";
 import { frame } from "../../../../libs/grpc/testing/raw-client";
@@ -127,7 +127,7 @@ export const streamTargets: readonly AsyncFuzzTarget[] = [
   {
     name: "backup-data",
     decode: chunksOf,
-    declares: [BackupDamagedError, BackupFormatError, BackupKeyError],
+    declares: [BackupCorruptError, BackupFormatError, BackupKeyError],
     seeds: async () => [await unchained(["one", "", "three"]), await unchained([])],
   },
 ];

@@ -1,5 +1,5 @@
 import { PointUnavailableError, type BackupRepository, type Manifest } from "@quorate/backup";
-import { DAMAGE_CODES, recordVerification } from "@quorate/backup-agent";
+import { CORRUPTION_CODES, recordVerification } from "@quorate/backup-agent";
 import { hasErrorCode } from "@quorate/base";
 import { readGreeting } from "@quorate/transport-nats";
 import { choosesCluster, clusterAddressOf } from "../../connection/cluster-resolver";
@@ -28,7 +28,7 @@ export async function recorded(
     const causes = [error, (error as Error).cause, ...problems.map((problem) => problem.error)];
     if (
       error instanceof UnusableBackupsError ||
-      causes.some((cause) => cause instanceof PointUnavailableError || hasErrorCode(cause, DAMAGE_CODES))
+      causes.some((cause) => cause instanceof PointUnavailableError || hasErrorCode(cause, CORRUPTION_CODES))
     )
       await record(false, manifests);
   };

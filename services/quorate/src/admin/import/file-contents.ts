@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { editedText, FILE_HEAD_BYTES, fileKindOf, hexOf } from "@quorate/base";
 import {
-  DamagedDatabaseError,
+  CorruptDatabaseError,
   DatabaseReader,
   isDatabase,
   type InputFile,
@@ -75,7 +75,7 @@ function reportingCorruption<T>(path: string, read: () => T): T {
   try {
     return read();
   } catch (cause) {
-    if (!(cause instanceof DamagedDatabaseError || cause instanceof DecodeError)) throw cause;
+    if (!(cause instanceof CorruptDatabaseError || cause instanceof DecodeError)) throw cause;
     throw new CommandError(`Cannot import ${path}: ${cause.message}`, 1, { cause });
   }
 }

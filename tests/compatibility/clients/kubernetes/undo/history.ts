@@ -41,7 +41,7 @@ export class History {
   }
 
   /** @returns The state that the undo finds. */
-  async damage(): Promise<Snapshot> {
+  async corrupt(): Promise<Snapshot> {
     const { deleted, isAppliedAgain } = this.scenario;
     await this.#recreate("after");
     await (deleted === "namespace" ? this.#deleteNamespace() : this.#deletePart());

@@ -15,7 +15,7 @@ export async function play(scenario: Scenario, cluster: Cluster): Promise<void> 
   const history = new History(scenario, api, cluster.probes);
   const past = await history.build();
   const command = new UndoCommand(cluster.address, api.name, await cluster.flagsOfPast(past.revision));
-  const live = await history.damage();
+  const live = await history.corrupt();
   await new Recovery(scenario, cluster, api, command, past.objects, live.objects).run();
 }
 
