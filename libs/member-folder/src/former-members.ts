@@ -1,18 +1,18 @@
 import { join } from "node:path";
 import { INSIDE_ETCD } from "./member-directory";
-import { asideNames, freeAsideName } from "./node/aside";
+import { namesWithPrefix, nextNumberedName } from "./node/aside";
 
 /** When a recovered or restored cluster replaces a member's intact data, those are moved to `former-N` in its directory. */
 export const FORMER_PREFIX = "former-";
 
 /** Returns `former-N` with a higher number than all others. */
 export function freeFormerName(directory: string): string {
-  return freeAsideName(directory, FORMER_PREFIX);
+  return nextNumberedName(directory, FORMER_PREFIX);
 }
 
 /** Returns the directories where the data of former members may be. Some of them don't exist. */
 export function formerNodeDirectories(directory: string): string[] {
-  return asideNames(directory, FORMER_PREFIX).flatMap((name) => [
+  return namesWithPrefix(directory, FORMER_PREFIX).flatMap((name) => [
     join(directory, name, "member"),
     join(directory, name, INSIDE_ETCD, "member"),
   ]);
@@ -21,7 +21,7 @@ export function formerNodeDirectories(directory: string): string[] {
 /** Returns the directories to which `quorate-kubeadm` may have moved data, for a restore or a rollback to etcd. */
 export function replacedNodeDirectories(directory: string): string[] {
   return [
-    ...asideNames(directory, "member.old-").map((name) => join(directory, name)),
-    ...asideNames(directory, `${INSIDE_ETCD}.old-`).map((name) => join(directory, name, "member")),
+    ...namesWithPrefix(directory, "member.old-").map((name) => join(directory, name)),
+    ...namesWithPrefix(directory, `${INSIDE_ETCD}.old-`).map((name) => join(directory, name, "member")),
   ];
 }

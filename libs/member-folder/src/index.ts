@@ -30,7 +30,7 @@ export { readMemberRecord, writeMemberRecord } from "./member-record";
 export { readNodeDirectory } from "./node-folder";
 export { AnchorFile } from "./node/anchor-file";
 export { ANCHOR_FILE, anchorOf, LOG_DIRECTORY } from "./node/anchor-of";
-export { asideNames, freeAsideName, moveInto } from "./node/aside";
+export { namesWithPrefix, nextNumberedName, moveInto } from "./node/aside";
 export {
   type CorruptPart,
   explainFence,

@@ -31,7 +31,7 @@ const INCOMPLETE: Refusal = {
   refusal: `an earlier copy was copied over newer data that are incomplete. ${REMEDY}`,
 };
 
-export const SET_ASIDE_PREFIX = "after-gap-";
+export const QUARANTINE_PREFIX = "after-gap-";
 
 /**
  * Changes nothing in a database that lacks no write and has no foreign file, even if another process has it open. Deletes no data.
@@ -101,7 +101,7 @@ function quarantineLogsAfterGap(
     if (isChecked && batches.first > expected) {
       for (const later of logs.slice(position)) {
         removeSpareOf(join(directory, later));
-        renameSync(join(directory, later), join(directory, SET_ASIDE_PREFIX + later));
+        renameSync(join(directory, later), join(directory, QUARANTINE_PREFIX + later));
       }
       syncDirectory(directory);
       return "copy";

@@ -12,7 +12,7 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { DatabaseShare } from "./database-share";
 import { NativeDatabase, type NativeBatch } from "./native-database";
-import { SET_ASIDE_PREFIX } from "./overlaid-copy";
+import { QUARANTINE_PREFIX } from "./overlaid-copy";
 import { SPARE_SUFFIX } from "./wal-guard";
 
 export interface RocksKeyValueStoreOptions<Column extends string = string> {
@@ -149,7 +149,7 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
     let bytes = 0;
     for (const name of readdirSync(this.#database.directory)) {
       if (name.endsWith(SPARE_SUFFIX)) continue; // a hard link takes no space
-      if (name.startsWith(SET_ASIDE_PREFIX)) continue; // no longer part of the database
+      if (name.startsWith(QUARANTINE_PREFIX)) continue; // no longer part of the database
       // A compaction may delete a file between the two calls.
       bytes += statSync(join(this.#database.directory, name), { throwIfNoEntry: false })?.size ?? 0;
     }

@@ -6,13 +6,13 @@ import { syncDirectory } from "@quorate/files";
 
 /** Data that a member gives up are never deleted. They are quarantined in a directory whose name is a prefix and a number. */
 
-export function asideNames(directory: string, prefix: string): string[] {
+export function namesWithPrefix(directory: string, prefix: string): string[] {
   return existsSync(directory) ? readdirSync(directory).filter((name) => name.startsWith(prefix)) : [];
 }
 
 /** Returns a name with a higher number than all others of this prefix. */
-export function freeAsideName(directory: string, prefix: string): string {
-  const numbers = asideNames(directory, prefix).map((name) => Number(name.slice(prefix.length)));
+export function nextNumberedName(directory: string, prefix: string): string {
+  const numbers = namesWithPrefix(directory, prefix).map((name) => Number(name.slice(prefix.length)));
   return `${prefix}${1 + maxOf([0, ...numbers.filter(Number.isInteger)])}`;
 }
 

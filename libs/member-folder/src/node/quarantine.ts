@@ -3,7 +3,7 @@ import { existsSync, lstatSync, readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import { fileSystemOf } from "@quorate/options";
-import { asideNames, freeAsideName, moveInto } from "./aside";
+import { namesWithPrefix, nextNumberedName, moveInto } from "./aside";
 import type { CorruptPart } from "./fence-mark";
 import { CORRUPT_STATE_PREFIX as STATE_PREFIX, quarantinedAt } from "./recover-member";
 
@@ -25,7 +25,7 @@ const MIB = 1024 * 1024;
  */
 export function quarantineData(dataDir: string): string {
   moveInto(join(dataDir, UNFINISHED_DIRECTORY), dataDir, namesToQuarantine(dataDir));
-  const quarantineDirectory = join(dataDir, freeAsideName(dataDir, QUARANTINE_PREFIX));
+  const quarantineDirectory = join(dataDir, nextNumberedName(dataDir, QUARANTINE_PREFIX));
   renameSync(join(dataDir, UNFINISHED_DIRECTORY), quarantineDirectory);
   syncDirectory(dataDir);
   return quarantineDirectory;
@@ -37,7 +37,7 @@ export function isQuarantining(dataDir: string): boolean {
 
 /** Returns the directories with quarantined data in `dataDir`. */
 export function quarantinedIn(dataDir: string): string[] {
-  return asideNames(dataDir, QUARANTINE_PREFIX).map((name) => join(dataDir, name));
+  return namesWithPrefix(dataDir, QUARANTINE_PREFIX).map((name) => join(dataDir, name));
 }
 
 /** Returns why the corrupt part must not be quarantined and fetched again now. */
@@ -58,7 +58,7 @@ export function hindranceOnDisk(
       `${Math.floor(freeBytes / MIB)}. Enlarge it, or move ${QUARANTINE_PREFIX}* and ${STATE_PREFIX}* out of ${dataDir}`
     );
   // The leader limits how often members are replaced. It doesn't learn of states that were fetched again, so those are counted here.
-  const recent = asideNames(dataDir, STATE_PREFIX).filter(
+  const recent = namesWithPrefix(dataDir, STATE_PREFIX).filter(
     (name) => Math.abs(now - quarantinedAt(join(dataDir, name))) < HOUR_MS,
   );
   if (part === "log" || recent.length < perHourMax) return undefined;

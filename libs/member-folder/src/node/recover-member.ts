@@ -2,7 +2,7 @@
 import { existsSync, lstatSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
-import { freeAsideName } from "./aside";
+import { nextNumberedName } from "./aside";
 import { explainFence, FENCE_FILE, fenceOf } from "./fence-mark";
 
 /** The member can't be recovered. Nothing was changed, and the text says what else to do. */
@@ -36,7 +36,7 @@ export function recoverMember(dataDir: string): string | undefined {
   if (marker.part !== "state" || marker.isOnlyCopy) {
     throw new RecoveryRefusedError(`Cannot recover it. ${explainFence(dataDir, marker)}`);
   }
-  const quarantinePath = join(dataDir, freeAsideName(dataDir, CORRUPT_STATE_PREFIX));
+  const quarantinePath = join(dataDir, nextNumberedName(dataDir, CORRUPT_STATE_PREFIX));
   const hasState = existsSync(join(dataDir, STATE));
   if (hasState) renameSync(join(dataDir, STATE), quarantinePath);
   syncDirectory(dataDir); // first, so that a crash can't leave a corrupt state without its fence

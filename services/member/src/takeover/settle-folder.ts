@@ -6,7 +6,7 @@ import { DIRECTORY_CHANGE_TEXTS, type Identity } from "@quorate/lifecycle";
 import {
   hasBegun,
   LOG_DIRECTORY,
-  asideNames,
+  namesWithPrefix,
   FORMER_PREFIX,
   freeFormerName,
   moveInto,
@@ -152,7 +152,7 @@ function quarantineIgnored(directory: string, { logger }: Dependencies): void {
 function restoreFromQuarantine(directory: string, { logger }: Dependencies): boolean {
   const markers = marksIn(join(directory, "member"));
   if (markers.length === 0) return false;
-  const from = asideNames(directory, FORMER_PREFIX)
+  const from = namesWithPrefix(directory, FORMER_PREFIX)
     .map((name) => join(directory, name))
     .find((candidate) => markers.some((marker) => marker === takeoverMarkOf(candidate)));
   if (from === undefined) return false;
