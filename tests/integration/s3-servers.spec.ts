@@ -18,7 +18,7 @@ import {
   type BlobStore,
 } from "@quorate/backup";
 
-import { contentOf, describeBlobStore, pieces } from "../../libs/backup/testing/blob-store.contract";
+import { contentOf, describeBlobStore, streamOfChunks } from "../../libs/backup/testing/blob-store.contract";
 import { useAwsEnvironment } from "../../libs/backup/testing/aws-environment";
 import { PART_BYTES, S3BlobStore } from "../../libs/backup/src/blobs/s3-blob-store";
 import { endOf, headOf } from "../../libs/backup/testing/sample-backups";
@@ -63,7 +63,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
   it("stores an object that is larger than a part", async () => {
     await using store = await open();
     const part = Buffer.alloc(PART_BYTES / 2 + 7, "abcdefghijk");
-    expect((await store.write("large", pieces(part, part, part))).bytes).toBe(3 * part.length);
+    expect((await store.write("large", streamOfChunks(part, part, part))).bytes).toBe(3 * part.length);
     expect((await contentOf(store, "large")).equals(Buffer.concat([part, part, part]))).toBe(true);
   });
 
@@ -75,7 +75,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
     const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
     const chunk = Buffer.alloc(1_000_000, "abcdefghijk");
     const chunks = Array.from({ length: 18 }, () => chunk);
-    await repository.write(headOf(), pieces(...chunks), () => endOf());
+    await repository.write(headOf(), streamOfChunks(...chunks), () => endOf());
     const { manifests, problems } = await repository.list();
     expect([manifests.length, problems]).toEqual([1, []]);
     let read = 0;
@@ -95,7 +95,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
     const stream = new SampleStream(store);
     const { repository } = stream;
     await stream.write(undefined);
-    for (let count = 0; count < 63; count += 1) await stream.piece();
+    for (let count = 0; count < 63; count += 1) await stream.writeSegment();
     const parts = planMerge((await repository.list()).manifests);
     await mergeBackups(repository, parts, stream.drawName());
     for (const part of parts) await repository.remove(part);
@@ -128,7 +128,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
       await using store = await openBlobStore(addressOf("here", "locked").href);
       const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
       const chunks = Array.from({ length: 18 }, () => randomBytes(1_000_000));
-      const manifest = await repository.write(headOf(), pieces(...chunks), () => endOf());
+      const manifest = await repository.write(headOf(), streamOfChunks(...chunks), () => endOf());
       await repository.verify(manifest);
       expect(manifest.data.bytes).toBeGreaterThan(PART_BYTES);
     });
@@ -144,7 +144,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
     };
     await begin("mine/c/backup/data");
     await begin("others/c/backup/data");
-    await store.write("c/whole/data", pieces(Buffer.from("whole")));
+    await store.write("c/whole/data", streamOfChunks(Buffer.from("whole")));
 
     const isOwn = (name: string): boolean => name === "c/backup/data";
     expect(await store.sweep(3_600_000, "c", isOwn)).toBe(0);

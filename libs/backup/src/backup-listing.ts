@@ -7,7 +7,7 @@ import {
   OPEN,
   PARTS,
   partsOfName,
-  PIECES,
+  SEGMENTS_DIRECTORY,
   type BackupName,
   type Part,
 } from "./backup-names";
@@ -54,7 +54,7 @@ export async function listCluster(store: BlobStore, cluster: string): Promise<Cl
     markersOf(blob.name).push(blob);
   // In a store without delete markers a full listing is cheap, and finds a directory even if its marker blobs are lost.
   if (store.hasNoMarkers === true)
-    for await (const { name } of store.list(`${cluster}/${PIECES}/`, (refusal) => markersOf(refusal.blob)))
+    for await (const { name } of store.list(`${cluster}/${SEGMENTS_DIRECTORY}/`, (refusal) => markersOf(refusal.blob)))
       if (partsOfName(name) !== undefined) markersOf(name);
   const listAll = (isMerged: boolean): Promise<ListedDirectory[]> =>
     inParallel(

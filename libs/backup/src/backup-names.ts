@@ -15,7 +15,7 @@ export type Part = (typeof PARTS)[number];
 /** Ids begin with the year. So these prefixes find all backups outside of `pieces`, and nothing in it. */
 export const ID_PREFIXES = ["1", "2"];
 export const OPEN = "open";
-export const PIECES = "pieces";
+export const SEGMENTS_DIRECTORY = "pieces";
 export const FLOOR = "floor-";
 
 const NUMBER_DIGITS = 4;
@@ -42,7 +42,7 @@ export function partsOfName(name: string): BackupName | undefined {
 
 /** Returns the path of a directory of segments, with a trailing slash. */
 export function segmentDirectoryPath(directory: string): string {
-  return `${PIECES}/${directory}/`;
+  return `${SEGMENTS_DIRECTORY}/${directory}/`;
 }
 
 /** Pads a sequence number with zeros, so that names sort in numeric order. */

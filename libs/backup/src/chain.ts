@@ -6,10 +6,10 @@ import {
   idOfEnd,
   isInStream,
   linksInStream,
-  pieceEndsOf,
+  segmentEndsOf,
   streamsOf,
   type BackupLink,
-  type PieceEnd,
+  type SegmentEnd,
 } from "./stream";
 import { Timeline } from "./timeline";
 
@@ -47,12 +47,12 @@ export interface RestorePoint extends BackupChain {
 }
 
 /** A state at which a restore can end: the end of a backup, or of one segment of a merged backup. */
-export interface RestorableEnd<B extends BackupRecord> extends PieceEnd {
+export interface RestorableEnd<B extends BackupRecord> extends SegmentEnd {
   readonly link: BackupLink<B>;
 }
 
 /** How far a segment's time may be from the time in the id that selects it. The agent's next segment may cover a manual backup, whose id must then still select a segment. */
-export const PIECE_NEAR_MS = 60_000;
+export const SEGMENT_MATCH_MS = 60_000;
 
 /** The maximum number of revision ranges in an error message. The newest ones are shown. */
 const SPANS_SHOWN_MAX = 8;
@@ -112,12 +112,12 @@ function chainToMergedSegment<B extends BackupRecord>(
 ): BackupChain<B> | undefined {
   const { time, revision } = partsOfId(id) ?? {};
   if (time === undefined || revision === undefined || id.includes("-full-")) return undefined;
-  const distance = (end: PieceEnd): number => Math.abs(Math.floor(end.time / 1000) * 1000 - time);
+  const distance = (end: SegmentEnd): number => Math.abs(Math.floor(end.time / 1000) * 1000 - time);
   const candidates = endsReaching(
     links.filter(({ oldestBase }) => oldestBase !== undefined),
     revision,
   )
-    .filter((end) => distance(end) <= PIECE_NEAR_MS)
+    .filter((end) => distance(end) <= SEGMENT_MATCH_MS)
     .reverse()
     .sort((a, b) => distance(a) - distance(b));
   const end = candidates.find((candidate) => idOfEnd({ ...candidate, revision }) === id) ?? candidates[0];
@@ -132,7 +132,7 @@ export function endsOf<B extends BackupRecord>(backups: readonly B[]): Restorabl
 }
 
 function restorableEndsOfLink<B extends BackupRecord>(link: BackupLink<B>): RestorableEnd<B>[] {
-  return pieceEndsOf(link.backup)
+  return segmentEndsOf(link.backup)
     .filter(({ index }) => index >= (link.oldestBase?.appliedIndex ?? 0))
     .map((end) => ({ ...end, link }));
 }

@@ -32,7 +32,7 @@ async function targetOf(merges: readonly (readonly Step[])[]) {
   for (const steps of merges) {
     const parts: Manifest[] = [];
     for (const { revisions, ms, hasFull } of steps) {
-      parts.push(await stream.piece(revisions, ms));
+      parts.push(await stream.writeSegment(revisions, ms));
       if (hasFull) stored.push(await stream.write(undefined));
     }
     stored.push(await mergeBackups(repository, parts.filter(isInStream), stream.drawName()));

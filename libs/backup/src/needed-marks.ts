@@ -1,12 +1,12 @@
 /** Finds the backups whose timestamps a restore needs. A month of continuous backup has 2.6 million timestamps, but only those around the restore point matter. For any other backup, the few that `coarseTimestamps` keeps give the same plan. */
 import { maxOf } from "@quorate/base";
-import { linksOf, PIECE_NEAR_MS } from "./chain";
+import { linksOf, SEGMENT_MATCH_MS } from "./chain";
 import { partsOfId, type Manifest } from "./manifest";
 import { spoiledIn, type TargetContents } from "./removal-plan";
 import type { RestorePlan, RestoreWish } from "./restore-plan";
 
 /** The tolerance around a target time. It has an extra second, because an id gives its segment's time only to the second. */
-const NEAR_MS = PIECE_NEAR_MS + 1000;
+const NEAR_MS = SEGMENT_MATCH_MS + 1000;
 
 /**
  * Returns a predicate for the manifests whose timestamps must be loaded in full. It accepts manifests that have only coarse timestamps.

@@ -32,7 +32,7 @@ class Scene {
 
   async write(count: number): Promise<Manifest[]> {
     const written: Manifest[] = [];
-    while (written.length < count) written.push(await this.stream.piece());
+    while (written.length < count) written.push(await this.stream.writeSegment());
     return written;
   }
 
@@ -149,7 +149,7 @@ describe("the directories of pieces", () => {
   it("need no notes in a directory, and leave no empty directories", async () => {
     await using directory = await mkdtempDisposable(join(tmpdir(), "pieces-"));
     const stream = new SampleStream(await DirectoryBlobStore.open(directory.path));
-    const piece = await stream.piece();
+    const piece = await stream.writeSegment();
     await rm(join(directory.path, "north/open"), { recursive: true });
     expect((await stream.repository.list()).manifests).toEqual([piece]);
     await stream.repository.remove(piece);

@@ -23,7 +23,7 @@ interface OwnDirectory {
   /** The number of its next backup. */
   next: number;
   /** The number of segments in the backups that were stored in it. */
-  pieces: number;
+  segments: number;
 }
 
 const SEGMENTS_PER_DIRECTORY = 3600;
@@ -50,7 +50,7 @@ export class SegmentDirectories {
 
   /** Lists all backups of the cluster. @throws {BlobStoreError} */
   async list(): Promise<ClusterListing> {
-    const used = [...this.#writeDirectories.values()].filter(({ pieces }) => pieces > 0);
+    const used = [...this.#writeDirectories.values()].filter(({ segments: pieces }) => pieces > 0);
     const listing = await listCluster(this.store, this.cluster);
     this.#listed = new Map(
       listing.directories.map((directory) => [
@@ -74,10 +74,10 @@ export class SegmentDirectories {
       if (!directory.isOpen) await inParallel(OPEN_MARKERS, (marker) => this.#writeMarker(`${OPEN}/${name}/${marker}`));
       directory.isOpen = true;
       const written = await write(`${segmentDirectoryPath(name)}${numberText(directory.next++)}-${id}`);
-      directory.pieces += segments;
+      directory.segments += segments;
       return written;
     } catch (error) {
-      if (directory.pieces >= ABANDON_SEGMENTS_MIN) this.#abandon(name);
+      if (directory.segments >= ABANDON_SEGMENTS_MIN) this.#abandon(name);
       throw error;
     } finally {
       this.#busy.delete(name);
@@ -116,9 +116,9 @@ export class SegmentDirectories {
   /** Returns the directory for a new backup. A floor is right only if the backups of a directory are written one after the other, so a busy directory gets no second one. */
   #directoryFor(kind: DirectoryKind, id: string): OwnDirectory {
     const own = this.#writeDirectories.get(kind);
-    if (own && Math.max(own.pieces, own.next) < SEGMENTS_PER_DIRECTORY && !this.#busy.has(own.name)) return own;
+    if (own && Math.max(own.segments, own.next) < SEGMENTS_PER_DIRECTORY && !this.#busy.has(own.name)) return own;
     const [time, , , random] = id.split("-");
-    const directory = { name: `${time}-${kind}-${random}`, isOpen: false, next: 0, pieces: 0 };
+    const directory = { name: `${time}-${kind}-${random}`, isOpen: false, next: 0, segments: 0 };
     this.#writeDirectories.set(kind, directory);
     return directory;
   }

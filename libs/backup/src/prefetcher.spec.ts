@@ -8,7 +8,7 @@ async function build(pieces: number) {
   const store = new MemoryBlobStore();
   const stream = new SampleStream(store);
   const chain: Manifest[] = [await stream.write(undefined)];
-  while (chain.length <= pieces) chain.push(await stream.piece());
+  while (chain.length <= pieces) chain.push(await stream.writeSegment());
   const reads = jest.spyOn(store, "read");
   return { store, stream, chain, reads };
 }

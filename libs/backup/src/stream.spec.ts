@@ -18,7 +18,7 @@ async function build(pieces: number) {
   const { repository } = stream;
   const full = await stream.write(undefined);
   const written: Manifest[] = [];
-  while (written.length < pieces) written.push(await stream.piece());
+  while (written.length < pieces) written.push(await stream.writeSegment());
   const listed = async () => (await repository.list()).manifests;
   const merge = async (parts = written): Promise<Manifest> => {
     const merged = await mergeBackups(repository, parts.filter(isInStream), stream.drawName());
@@ -96,7 +96,7 @@ describe("a stream of backups", () => {
   it("keeps its key when it is merged after a rotation", async () => {
     const { stream, repository, listed, merge } = await build(0);
     const old = (repository.key = new BackupKey(Buffer.alloc(32, 1)));
-    const parts = [await stream.piece(), await stream.piece()];
+    const parts = [await stream.writeSegment(), await stream.writeSegment()];
     repository.key = new BackupKey(Buffer.alloc(32, 2), [old]);
     await merge(parts);
     repository.key = old;
@@ -133,7 +133,7 @@ describe("a stream of backups", () => {
   it("stays whole in a catalog that is refreshed while a piece is added", async () => {
     const { store, stream, repository } = await build(1);
     const catalog = new BackupCatalog({ repository });
-    afterPiecesAreListed(store, async () => catalog.add(await stream.piece()));
+    afterPiecesAreListed(store, async () => catalog.add(await stream.writeSegment()));
     await catalog.refresh();
     expect(catalog.newestRestorable?.revision).toBe(stream.state.revision);
   });

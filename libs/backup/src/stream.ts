@@ -8,7 +8,7 @@ import { backupId, type BackupRecord, type Manifest, type RevisionMark, type Str
 export type InStream<B extends BackupRecord> = B & { readonly stream: StreamPlace };
 
 /** The end of a segment: a state that a restore can reach, including its users and leases. */
-export type PieceEnd = Required<RevisionMark>;
+export type SegmentEnd = Required<RevisionMark>;
 
 /** A restorable backup and the one before it in its chain. */
 export interface BackupLink<B extends BackupRecord> {
@@ -114,16 +114,16 @@ export function isSameStream(first: BackupRecord, second: BackupRecord): boolean
 }
 
 /** Returns the ends of all segments of a backup. A backup that was not merged is a single segment. */
-export function pieceEndsOf(backup: BackupRecord & Partial<Pick<Manifest, "marks">>): PieceEnd[] {
-  const ends = (backup.marks ?? []).filter((mark): mark is PieceEnd => mark.index !== undefined);
+export function segmentEndsOf(backup: BackupRecord & Partial<Pick<Manifest, "marks">>): SegmentEnd[] {
+  const ends = (backup.marks ?? []).filter((mark): mark is SegmentEnd => mark.index !== undefined);
   return ends.length > 0 ? ends : [endOf(backup)];
 }
 
-export function endOf({ createdAt, revision, appliedIndex }: BackupRecord): PieceEnd {
+export function endOf({ createdAt, revision, appliedIndex }: BackupRecord): SegmentEnd {
   return { time: createdAt, revision, index: appliedIndex };
 }
 
 /** Returns an id for the end of a segment that is the same before and after a merge. Members that are restored minutes apart must agree on it. */
-export function idOfEnd({ time, revision, index }: PieceEnd): string {
+export function idOfEnd({ time, revision, index }: SegmentEnd): string {
   return backupId("incremental", time, revision, (index % 2 ** 32).toString(16).padStart(8, "0"));
 }

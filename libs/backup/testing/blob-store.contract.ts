@@ -7,10 +7,10 @@ export function describeBlobStore(name: string, open: () => Promise<BlobStore>):
     it("returns what was written, with any size and any chunks", async () => {
       await using store = await open();
       const large = Buffer.alloc(3_000_000, "0123456789");
-      await store.write("a/empty", pieces());
+      await store.write("a/empty", streamOfChunks());
       const { bytes } = await store.write(
         "a/large",
-        pieces(large.subarray(0, 1), large.subarray(1, 70_000), large.subarray(70_000)),
+        streamOfChunks(large.subarray(0, 1), large.subarray(1, 70_000), large.subarray(70_000)),
       );
       expect(bytes).toBe(large.length);
       expect(await contentOf(store, "a/empty")).toEqual(Buffer.alloc(0));
@@ -20,7 +20,7 @@ export function describeBlobStore(name: string, open: () => Promise<BlobStore>):
     it("lists names with a common prefix, in order, with sizes", async () => {
       await using store = await open();
       for (const blob of ["b/2", "b/10/x", "b/1", "bb/1", "c"])
-        await store.write(blob, pieces(Buffer.from(blob)));
+        await store.write(blob, streamOfChunks(Buffer.from(blob)));
       expect((await listed(store, "b/")).map(({ name: each, bytes }) => [each, bytes])).toEqual([
         ["b/1", 3],
         ["b/10/x", 6],
@@ -33,7 +33,7 @@ export function describeBlobStore(name: string, open: () => Promise<BlobStore>):
 
     it("stores an urgent blob like any other", async () => {
       await using store = await open();
-      const info = await store.write("a/b", pieces(Buffer.from("ur"), Buffer.from("gent")), {
+      const info = await store.write("a/b", streamOfChunks(Buffer.from("ur"), Buffer.from("gent")), {
         isUrgent: true,
       });
       expect(info).toMatchObject({ name: "a/b", bytes: 6 });
@@ -44,8 +44,8 @@ export function describeBlobStore(name: string, open: () => Promise<BlobStore>):
 
     it("never replaces a blob", async () => {
       await using store = await open();
-      await store.write("once", pieces(Buffer.from("first")));
-      await expect(store.write("once", pieces(Buffer.from("second")))).rejects.toThrow(BlobExistsError);
+      await store.write("once", streamOfChunks(Buffer.from("first")));
+      await expect(store.write("once", streamOfChunks(Buffer.from("second")))).rejects.toThrow(BlobExistsError);
       expect((await contentOf(store, "once")).toString()).toBe("first");
     });
 
@@ -57,14 +57,14 @@ export function describeBlobStore(name: string, open: () => Promise<BlobStore>):
       };
       await expect(store.write("half", failing())).rejects.toThrow("the source is gone");
       expect(await listed(store, "")).toEqual([]);
-      await store.write("half", pieces(Buffer.from("whole")));
+      await store.write("half", streamOfChunks(Buffer.from("whole")));
       expect((await contentOf(store, "half")).toString()).toBe("whole");
     });
 
     it("reports a missing blob, and allows deleting a blob twice", async () => {
       await using store = await open();
       await expect(contentOf(store, "missing")).rejects.toThrow(BlobMissingError);
-      await store.write("there", pieces(Buffer.from("x")));
+      await store.write("there", streamOfChunks(Buffer.from("x")));
       await store.delete("there");
       await store.delete("there");
       await expect(contentOf(store, "there")).rejects.toThrow(BlobMissingError);
@@ -88,21 +88,21 @@ export function describeBlobStore(name: string, open: () => Promise<BlobStore>):
       "a/".repeat(8) + "a",
     ])("refuses the name %j in every method", async (bad) => {
       await using store = await open();
-      await expect(store.write(bad, pieces())).rejects.toThrow(BlobNameError);
+      await expect(store.write(bad, streamOfChunks())).rejects.toThrow(BlobNameError);
       await expect(contentOf(store, bad)).rejects.toThrow(BlobNameError);
       await expect(store.delete(bad)).rejects.toThrow(BlobNameError);
     });
 
     it("sweeps nothing in an empty store", async () => {
       await using store = await open();
-      await store.write("kept/x", pieces(Buffer.from("x")));
+      await store.write("kept/x", streamOfChunks(Buffer.from("x")));
       expect(await store.sweep(0, "kept", () => true)).toBe(0);
       expect(await listed(store, "")).toHaveLength(1);
     });
   });
 }
 
-export async function* pieces(...parts: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+export async function* streamOfChunks(...parts: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
   yield* parts;
 }
 

@@ -60,7 +60,7 @@ export class SampleStream {
     return this.repository.write({ ...head, awaitsMerge: since !== undefined }, chunks(), () => end);
   }
 
-  async piece(revisions = 2, ms = 1000): Promise<Manifest> {
+  async writeSegment(revisions = 2, ms = 1000): Promise<Manifest> {
     const since = this.state;
     return await this.write(since, this.advance(revisions, ms));
   }

@@ -21,7 +21,7 @@ import { ContinuousBackup } from "./actors/continuous-backup";
 import { DueRuns, type DueRunsOptions } from "./actors/due-runs";
 import { HistoryTracker } from "./actors/history-tracker";
 import { OldBackups } from "./actors/old-backups";
-import { PieceMerger } from "./actors/piece-merger";
+import { SegmentMerger } from "./actors/piece-merger";
 import { RevisionMarks } from "./actors/revision-marks";
 import { TargetGuard } from "./actors/target-guard";
 import { TargetWatch } from "./actors/target-watch";
@@ -89,7 +89,7 @@ export class BackupAgent {
   readonly #election: AgentElection;
   readonly #scheduler: BackupScheduler;
   readonly #continuous: ContinuousBackup | undefined;
-  readonly #merger: PieceMerger;
+  readonly #merger: SegmentMerger;
   readonly #health: BackupHealth;
   readonly #catalog: BackupCatalog;
   readonly #monitor: TargetWatch;
@@ -150,7 +150,7 @@ export class BackupAgent {
       drawName: () => drawHex(4),
     };
     const tracker = new HistoryTracker(shared);
-    const merger = new PieceMerger(shared);
+    const merger = new SegmentMerger(shared);
     this.#merger = merger;
     const watch = new TargetWatch({ ...shared, tracker, merger });
     this.#monitor = watch;

@@ -12,7 +12,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { syncedDuring } from "../../../files/testing/synced-during";
-import { contentOf, describeBlobStore, listed, pieces } from "../../testing/blob-store.contract";
+import { contentOf, describeBlobStore, listed, streamOfChunks } from "../../testing/blob-store.contract";
 import { DirectoryBlobStore } from "./directory-blob-store";
 import { BlobExistsError, BlobStoreError } from "./errors";
 import { openBlobStore } from "./open-blob-store";
@@ -35,7 +35,7 @@ describe("DirectoryBlobStore", () => {
   it("keeps blobs after a restart, readable only by their owner", async () => {
     const path = fresh();
     await using first = await DirectoryBlobStore.open(path);
-    await first.write("a/b", pieces(Buffer.from("x")));
+    await first.write("a/b", streamOfChunks(Buffer.from("x")));
     await using second = await DirectoryBlobStore.open(path);
     expect((await contentOf(second, "a/b")).toString()).toBe("x");
     expect(statSync(join(path, "a")).mode & 0o777).toBe(0o700);
@@ -45,7 +45,7 @@ describe("DirectoryBlobStore", () => {
   it("can be created by two processes at once", async () => {
     const path = fresh();
     const stores = await Promise.all(Array.from({ length: 8 }, () => DirectoryBlobStore.open(path)));
-    await Promise.all(stores.map((store, at) => store.write(`a/${at}`, pieces(Buffer.from("x")))));
+    await Promise.all(stores.map((store, at) => store.write(`a/${at}`, streamOfChunks(Buffer.from("x")))));
     expect(await listed(stores[0]!, "a/")).toHaveLength(8);
   });
 
@@ -53,7 +53,7 @@ describe("DirectoryBlobStore", () => {
     const path = fresh();
     await using store = await DirectoryBlobStore.open(path, link);
     const contents = Array.from({ length: 8 }, (_, at) => Buffer.alloc(100_000, `${at}`));
-    const written = await Promise.allSettled(contents.map((content) => store.write("a/b", pieces(content))));
+    const written = await Promise.allSettled(contents.map((content) => store.write("a/b", streamOfChunks(content))));
     const winners = contents.filter((_, at) => written[at]!.status === "fulfilled");
     expect(winners).toHaveLength(1);
     expect((await contentOf(store, "a/b")).equals(winners[0]!)).toBe(true);
@@ -65,7 +65,7 @@ describe("DirectoryBlobStore", () => {
   it.each([undefined, noHardLinks])("syncs a blob under its final name, as SMB needs (%p)", async (link) => {
     const path = fresh();
     await using store = await DirectoryBlobStore.open(path, link);
-    const synced = await syncedDuring(() => store.write("a/b", pieces(Buffer.from("x"))));
+    const synced = await syncedDuring(() => store.write("a/b", streamOfChunks(Buffer.from("x"))));
     expect(synced).toContain(join(path, "a/b"));
   });
 
@@ -113,8 +113,8 @@ describe("DirectoryBlobStore", () => {
   it("deletes a directory with its last blob", async () => {
     const path = fresh();
     await using store = await DirectoryBlobStore.open(path);
-    await store.write("a/b/1", pieces(Buffer.from("x")));
-    await store.write("a/b/2", pieces(Buffer.from("x")));
+    await store.write("a/b/1", streamOfChunks(Buffer.from("x")));
+    await store.write("a/b/2", streamOfChunks(Buffer.from("x")));
     await store.delete("a/b/1");
     expect(readdirSync(join(path, "a"))).toEqual(["b"]);
     await store.delete("a/b/2");

@@ -2,7 +2,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, wr
 import files from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { contentOf, listed, pieces } from "../../testing/blob-store.contract";
+import { contentOf, listed, streamOfChunks } from "../../testing/blob-store.contract";
 import type { BlobStore } from "./blob-store";
 import { DeferredBlobStore } from "./deferred-blob-store";
 import { DirectoryBlobStore } from "./directory-blob-store";
@@ -21,7 +21,7 @@ beforeEach(async () => {
   if (IS_ROOT) process.seteuid!(USER);
   path = mkdtempSync(join(tmpdir(), "quorate-blobs-"));
   store = new DeferredBlobStore({ place: path, open: () => DirectoryBlobStore.open(path) });
-  for (const name of ["a/1/data", "a/2/data", "a/3/data"]) await store.write(name, pieces(Buffer.from(name)));
+  for (const name of ["a/1/data", "a/2/data", "a/3/data"]) await store.write(name, streamOfChunks(Buffer.from(name)));
 });
 afterEach(() => {
   jest.restoreAllMocks();
@@ -158,14 +158,14 @@ describe("a directory on a full disk", () => {
     await using full = await DirectoryBlobStore.open(path);
     await full.delete("a/1/data");
     expect(await listed(full, "")).toHaveLength(2);
-    await expect(full.write("a/4/data", pieces())).rejects.toThrow("ENOSPC");
+    await expect(full.write("a/4/data", streamOfChunks())).rejects.toThrow("ENOSPC");
   });
 
   it.each([[["close"]], [["sync", "close"]]] as const)(
     "keeps nothing of a write that fails in %j",
     async (methods) => {
       failInFiles("ENOSPC", ...methods);
-      await expect(store.write("a/4/data", pieces(Buffer.from("x")))).rejects.toMatchObject({
+      await expect(store.write("a/4/data", streamOfChunks(Buffer.from("x")))).rejects.toMatchObject({
         name: "BlobStoreError",
       });
       expect(readdirSync(join(path, ".unfinished"))).toEqual([]);

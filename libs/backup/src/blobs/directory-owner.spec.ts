@@ -2,7 +2,7 @@ import { chownSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync, syml
 import files from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { contentOf, listed, pieces } from "../../testing/blob-store.contract";
+import { contentOf, listed, streamOfChunks } from "../../testing/blob-store.contract";
 import { DirectoryBlobStore } from "./directory-blob-store";
 
 const OWNER = "61001:61002";
@@ -33,7 +33,7 @@ function allOf(owner: string): Record<string, string> {
 
 async function writeBlob(target = path, hardLink = files.link): Promise<void> {
   await using store = await DirectoryBlobStore.open(target, hardLink);
-  await store.write("a/1/data", pieces(Buffer.from("x")));
+  await store.write("a/1/data", streamOfChunks(Buffer.from("x")));
   expect(String(await contentOf(store, "a/1/data"))).toBe("x");
 }
 
@@ -76,7 +76,7 @@ const refusal = (): Promise<never> => Promise.reject(Object.assign(new Error("EP
 
   it("gets that owner also from several writers at once", async () => {
     await using store = await DirectoryBlobStore.open(path);
-    await Promise.all(Array.from({ length: 8 }, (_, at) => store.write(`a/1/${at}`, pieces())));
+    await Promise.all(Array.from({ length: 8 }, (_, at) => store.write(`a/1/${at}`, streamOfChunks())));
     expect(Object.values(ownersIn(path))).toEqual(Array(3 + 8).fill(OWNER));
   });
 

@@ -4,7 +4,7 @@ import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import S3rver from "s3rver";
-import { contentOf, describeBlobStore, listed, pieces } from "../../testing/blob-store.contract";
+import { contentOf, describeBlobStore, listed, streamOfChunks } from "../../testing/blob-store.contract";
 import type { BlobStore } from "./blob-store";
 import { BlobMissingError, BlobStoreError } from "./errors";
 import { useAwsEnvironment } from "../../testing/aws-environment";
@@ -47,7 +47,7 @@ describe("S3BlobStore", () => {
   it("stores blobs larger than one part", async () => {
     await using store = await open();
     const part = Buffer.alloc(PART_BYTES / 2 + 7, "abcdefghijk");
-    const { bytes } = await store.write("large", pieces(part, part, part));
+    const { bytes } = await store.write("large", streamOfChunks(part, part, part));
     expect(bytes).toBe(3 * part.length);
     expect((await contentOf(store, "large")).equals(Buffer.concat([part, part, part]))).toBe(true);
   });
@@ -60,7 +60,7 @@ describe("S3BlobStore", () => {
       });
     for (const prefix of ["new one", "old%2520one"]) {
       await using store = await at(prefix);
-      await store.write("a", pieces(Buffer.from(prefix)));
+      await store.write("a", streamOfChunks(Buffer.from(prefix)));
     }
     expect([readdirSync(join(directory, "backups/spaces")), warnings]).toEqual([
       ["new one", "old%20one"],
@@ -70,7 +70,7 @@ describe("S3BlobStore", () => {
     expect(String(await contentOf(old, "a"))).toBe("old%2520one");
     expect(warnings).toEqual([expect.stringContaining("old%20one/ at 127.0.0.1 is used")]);
     await using stray = await at("new%2520one");
-    await stray.write("a", pieces(Buffer.from("stray")));
+    await stray.write("a", streamOfChunks(Buffer.from("stray")));
     await using moved = await at("new one");
     expect(String(await contentOf(moved, "a"))).toBe("new one");
     expect(warnings[1]).toContain("has objects too");
@@ -106,10 +106,10 @@ describe("a server in trouble", () => {
       "a/2": Buffer.from("2"),
       "a/3": Buffer.from("3"),
     })) {
-      expect((await store.write(name, pieces(content))).bytes).toBe(content.length);
+      expect((await store.write(name, streamOfChunks(content))).bytes).toBe(content.length);
       expect((await contentOf(store, name)).equals(content)).toBe(true);
     }
-    await store.write("b", pieces(Buffer.from("b")));
+    await store.write("b", streamOfChunks(Buffer.from("b")));
     expect((await listed(store, "")).map(({ name }) => name)).toEqual(["a/1", "a/2", "a/3", "b"]);
     await store.delete("b");
     await expect(contentOf(store, "b")).rejects.toThrow(BlobMissingError);
@@ -225,9 +225,9 @@ describe("a user who may list only the prefix", () => {
   it("writes blobs, and can tell a missing one from a forbidden one", async () => {
     await using store = await openAt("mine");
     await expect(contentOf(store, "a")).rejects.toThrow(BlobMissingError);
-    await expect(store.write("a", pieces(Buffer.from("a")))).resolves.toMatchObject({ name: "a" });
+    await expect(store.write("a", streamOfChunks(Buffer.from("a")))).resolves.toMatchObject({ name: "a" });
     await expect(contentOf(store, "secret")).rejects.toThrow("403 Forbidden");
-    await expect(store.write("secret", pieces(Buffer.from("a")))).rejects.toThrow("403 Forbidden");
+    await expect(store.write("secret", streamOfChunks(Buffer.from("a")))).rejects.toThrow("403 Forbidden");
     await expect(openAt("others")).rejects.toThrow("403 Forbidden");
   });
 });
@@ -273,7 +273,7 @@ describe("a server that refuses", () => {
   it("is told to abort an upload that failed", async () => {
     reply = [403, ""];
     await using store = await openBucket();
-    await expect(store.write("a", pieces(Buffer.alloc(PART_BYTES + 1)))).rejects.toThrow(BlobStoreError);
+    await expect(store.write("a", streamOfChunks(Buffer.alloc(PART_BYTES + 1)))).rejects.toThrow(BlobStoreError);
     expect(requests.at(-1)).toMatch(/^DELETE \/backups\/a\?.*uploadId=u1/);
   });
 });

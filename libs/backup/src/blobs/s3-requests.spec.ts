@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { useAwsEnvironment } from "../../testing/aws-environment";
-import { contentOf, listed, pieces } from "../../testing/blob-store.contract";
+import { contentOf, listed, streamOfChunks } from "../../testing/blob-store.contract";
 import type { BlobStore, BlobStoreLocation } from "./blob-store";
 import { DeferredBlobStore } from "./deferred-blob-store";
 import { BlobMissingError, BlobStoreError, BlobUnreadableError } from "./errors";
@@ -68,7 +68,7 @@ function held(): { handler: Handler; arrived: Promise<ServerResponse> } {
 }
 
 function writeUrgently(store: BlobStore, content = Buffer.from("piece")): Promise<unknown> {
-  return store.write("a", pieces(content), URGENT);
+  return store.write("a", streamOfChunks(content), URGENT);
 }
 
 describe("an urgent write", () => {

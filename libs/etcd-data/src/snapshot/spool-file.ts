@@ -7,7 +7,7 @@ import { makeDirectory } from "@quorate/files";
 interface Region {
   readonly offset: number;
   bytes: number;
-  readonly pieces: Uint8Array[];
+  readonly chunks: Uint8Array[];
 }
 
 /**
@@ -42,16 +42,16 @@ export class SpoolFile implements AsyncDisposable {
   write(offset: number, bytes: Uint8Array): void {
     const last = this.#pending.at(-1);
     if (last !== undefined && last.offset + last.bytes === offset) {
-      last.pieces.push(bytes);
+      last.chunks.push(bytes);
       last.bytes += bytes.length;
-    } else this.#pending.push({ offset, bytes: bytes.length, pieces: [bytes] });
+    } else this.#pending.push({ offset, bytes: bytes.length, chunks: [bytes] });
     this.#pendingBytes += bytes.length;
   }
 
   async flush(): Promise<void> {
     const regions = this.#pending.splice(0);
     this.#pendingBytes = 0;
-    for (const { offset, bytes, pieces: chunks } of regions) {
+    for (const { offset, bytes, chunks } of regions) {
       const written = await this.handle.writev(chunks, offset);
       if (written.bytesWritten !== bytes)
         throw new SpoolError(`${written.bytesWritten} of ${bytes} bytes were written: the disk may be full`);

@@ -37,14 +37,14 @@ export class LateValuesCrc implements Disposable {
 
   constructor(
     view: ReadView,
-    private readonly piecesMax = CHUNKS_MAX,
+    private readonly chunksMax = CHUNKS_MAX,
   ) {
     this.#events = view.scan("event", EMPTY_BYTES, undefined, { seeksBack: true, expect: Infinity });
   }
 
   /** True if no more values may be deferred. `catchUp` must then be called until `hasPendingChunks` is false. */
   get isFull(): boolean {
-    return this.#chunks.length >= this.piecesMax;
+    return this.#chunks.length >= this.chunksMax;
   }
 
   get isBehind(): boolean {

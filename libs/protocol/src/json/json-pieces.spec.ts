@@ -1,14 +1,14 @@
 import { messageToJson } from "./json";
-import { jsonPieces } from "./json-pieces";
+import { jsonChunks } from "./json-pieces";
 import { etcdserverpb } from "../encoding/messages";
 
 const { RangeResponse, TxnResponse, LeaseTimeToLiveResponse } = etcdserverpb;
 
 function expectSame(type: string, encoded: { finish(): Uint8Array }): Uint8Array[] {
   const bytes = encoded.finish();
-  const asText = Buffer.concat([...jsonPieces(type, bytes, { text: true })]).toString();
+  const asText = Buffer.concat([...jsonChunks(type, bytes, { text: true })]).toString();
   expect(JSON.parse(asText)).toEqual(messageToJson(type, bytes, { text: true }));
-  const pieces = [...jsonPieces(type, bytes)];
+  const pieces = [...jsonChunks(type, bytes)];
   expect(JSON.parse(Buffer.concat(pieces).toString())).toEqual(messageToJson(type, bytes));
   return pieces;
 }
@@ -54,6 +54,6 @@ describe("JSON in pieces", () => {
   it("ends with an error if the bytes are malformed", () => {
     const bytes = RangeResponse.encode({ kvs: many }).finish();
     bytes.fill(0xff, 100_000);
-    expect(() => [...jsonPieces("etcdserverpb.RangeResponse", bytes)]).toThrow("Cannot decode");
+    expect(() => [...jsonChunks("etcdserverpb.RangeResponse", bytes)]).toThrow("Cannot decode");
   });
 });

@@ -20,7 +20,7 @@ const LENGTH_DELIMITED = 2;
  * @param bytes Encoded by our own nodes: all occurrences of a field are adjacent.
  * @throws {DecodeError} While iterating, if `bytes` is malformed.
  */
-export function* jsonPieces(
+export function* jsonChunks(
   type: string,
   bytes: Uint8Array,
   options: JsonOutputOptions = {},

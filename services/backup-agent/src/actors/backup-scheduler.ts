@@ -18,7 +18,7 @@ import type { ContinuousBackup } from "./continuous-backup";
 import type { DueRun, DueRuns } from "./due-runs";
 import type { OldBackups } from "./old-backups";
 import type { MadeBackup } from "../backup-events";
-import type { PieceMerger } from "./piece-merger";
+import type { SegmentMerger } from "./piece-merger";
 import type { RevisionMarks } from "./revision-marks";
 import type { TargetGuard } from "./target-guard";
 import type { TargetWatch } from "./target-watch";
@@ -34,7 +34,7 @@ export interface BackupSchedulerDependencies {
   readonly verification: Verification;
   /** `undefined` without continuous backup. */
   readonly continuous: ContinuousBackup | undefined;
-  readonly merger: PieceMerger;
+  readonly merger: SegmentMerger;
   readonly watch: TargetWatch;
   readonly guard: TargetGuard;
   readonly old: OldBackups;

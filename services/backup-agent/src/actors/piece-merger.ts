@@ -15,7 +15,7 @@ import type { BackupHealth } from "./backup-health";
 import { unlessAborted } from "./backup-writer";
 import { inSpan } from "./in-span";
 
-export interface PieceMergerDependencies {
+export interface SegmentMergerDependencies {
   readonly repository: BackupRepository;
   readonly catalog: BackupCatalog;
   readonly health: BackupHealth;
@@ -33,12 +33,12 @@ export interface PieceMergerDependencies {
 const REMOVAL_DELAY_MS = 30_000;
 
 /** Merges the segments of streams, and removes them a round later. A listing is not a snapshot: if they were removed at once, it could miss both the segments and the merged backup. It only ever removes what another stored backup also has, so it may be killed at any step. */
-export class PieceMerger {
+export class SegmentMerger {
   #work: Promise<void> | undefined;
   /** The ids of the backups that were covered at the end of the last round, and its time. */
   #covered = { ids: new Set<string>(), at: -Infinity };
 
-  constructor(private readonly dependencies: PieceMergerDependencies) {}
+  constructor(private readonly dependencies: SegmentMergerDependencies) {}
 
   /** The round that is running. */
   get work(): Promise<void> | undefined {

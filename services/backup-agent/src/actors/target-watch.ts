@@ -5,14 +5,14 @@ import type { AgentMetrics } from "../agent-metrics";
 import { SourceError } from "../source/backup-source";
 import type { BackupHealth } from "./backup-health";
 import type { HistoryTracker } from "./history-tracker";
-import type { PieceMerger } from "./piece-merger";
+import type { SegmentMerger } from "./piece-merger";
 import type { TargetGuard } from "./target-guard";
 
 export interface TargetWatchDependencies {
   readonly catalog: BackupCatalog;
   readonly tracker: HistoryTracker;
   readonly guard: TargetGuard;
-  readonly merger: PieceMerger;
+  readonly merger: SegmentMerger;
   readonly health: BackupHealth;
   readonly clock: Clock;
   readonly logger: Logger;

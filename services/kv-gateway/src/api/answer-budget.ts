@@ -291,7 +291,7 @@ export function respondWithReservation(
   bytes: Uint8Array,
   reservation: Pick<MemoryReservation, "release">,
   done: ResponseCallback,
-  remainder?: { readonly parts: PartFetcher } | { readonly pieces?: JoinedBytes },
+  remainder?: { readonly parts: PartFetcher } | { readonly chunks?: JoinedBytes },
 ): void {
   let isRetained = false;
   const release = (): void => reservation.release();

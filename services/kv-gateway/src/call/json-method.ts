@@ -21,7 +21,7 @@ export interface JsonMessages {
   /** See `parseJson`. */
   readonly entriesMax?: number | undefined;
   /** True: a large response comes as the outcome's `json`, chunk by chunk. Otherwise it is joined first. */
-  readonly takesPieces?: boolean;
+  readonly acceptsChunks?: boolean;
 }
 
 /** Wraps `method` so that it takes and gives JSON text, by etcd's mapping. The context of a call must not have `takesParts`. */
@@ -48,7 +48,7 @@ export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod
         hold,
         context.json,
       );
-      if (messages.takesPieces === true) done({ kind: "ok", bytes: EMPTY_BYTES, json });
+      if (messages.acceptsChunks === true) done({ kind: "ok", bytes: EMPTY_BYTES, json });
       else json.join((text) => done(text === undefined ? conversionFailure() : { kind: "ok", bytes: text }));
     });
   };

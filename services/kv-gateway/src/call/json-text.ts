@@ -1,4 +1,4 @@
-import { jsonPieces, type JsonOutputOptions } from "@quorate/protocol";
+import { jsonChunks, type JsonOutputOptions } from "@quorate/protocol";
 
 /** How many chunks are produced in one turn of the event loop when all are joined. They take a few milliseconds. */
 const CHUNKS_PER_TURN = 32;
@@ -17,7 +17,7 @@ export class JsonText {
     private readonly hold: { release(): void } | undefined,
     options?: JsonOutputOptions,
   ) {
-    this.#chunks = jsonPieces(type, bytes, options);
+    this.#chunks = jsonChunks(type, bytes, options);
   }
 
   /** Returns the next chunk; `undefined` after the last one. */

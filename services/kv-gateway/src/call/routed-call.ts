@@ -38,7 +38,7 @@ export type CallOutcome =
        */
       readonly json?: JsonText;
       /** Set together with `hold` for a large response to a batch, or to a range whose caller takes parts: the data after `bytes`. */
-      readonly pieces?: JoinedBytes;
+      readonly chunks?: JoinedBytes;
       /** Set for a response to a batch that is too large for one message. `bytes` is empty. The receiver must close it. */
       readonly stream?: AnswerStream;
       /** Set for a large response: the receiver must use it if it keeps `bytes` after the callback. */

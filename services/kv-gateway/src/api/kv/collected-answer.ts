@@ -7,7 +7,7 @@ export interface ResponseCollector {
   /** Frees what was added. More may be added afterwards. */
   drop(): void;
   /** Completes the response with its other fields. The receiver of the result must release its memory. */
-  finish(head: Uint8Array, tail: Uint8Array): { readonly bytes: Uint8Array; readonly pieces?: JoinedBytes };
+  finish(head: Uint8Array, tail: Uint8Array): { readonly bytes: Uint8Array; readonly chunks?: JoinedBytes };
 }
 
 /** Collects a response as a list of chunks, for a caller that writes them to its socket one by one. The slices aren't copied. */
@@ -23,7 +23,7 @@ export class ChunkedCollector implements ResponseCollector {
   }
 
   finish(head: Uint8Array, tail: Uint8Array): ReturnType<ResponseCollector["finish"]> {
-    return { bytes: head, pieces: new JoinedBytes([...this.#chunks.splice(0), tail]) };
+    return { bytes: head, chunks: new JoinedBytes([...this.#chunks.splice(0), tail]) };
   }
 }
 

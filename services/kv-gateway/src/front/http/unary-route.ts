@@ -24,7 +24,7 @@ import { awaitTurn, contextOf, readBody, type RouteDependencies, type RouteOptio
  */
 export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteDependencies): HttpHandler {
   const { failed, meters, bodyBytesMax, messageBytesMax, entriesMax, incomplete: incompleteRequests } = dependencies;
-  const messages = { ...rpcSchemaOf(name), entriesMax, takesPieces: true };
+  const messages = { ...rpcSchemaOf(name), entriesMax, acceptsChunks: true };
   const call = metered(jsonMethod(limited(method, messageBytesMax), messages), meters.ofRpc(name));
   const tooLarge = `http: request body larger than max (${bodyBytesMax} bytes)`;
   const rejectTooLarge = metered(

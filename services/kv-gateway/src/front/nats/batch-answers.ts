@@ -146,7 +146,7 @@ export class BatchResponseCollector {
       this.#release();
       reservation?.release();
     };
-    respondWithReservation(EMPTY_BYTES, { release }, this.done, { pieces: chunks });
+    respondWithReservation(EMPTY_BYTES, { release }, this.done, { chunks });
   }
 
   #release(): void {
@@ -166,7 +166,7 @@ class BatchResponseStream implements AnswerStream {
   #isClosed = false;
 
   constructor(
-    private readonly pieces: Chunk[],
+    private readonly chunks: Chunk[],
     readonly length: number,
     private readonly enter: AcquireSlot,
     private readonly closed: () => void,
@@ -180,9 +180,9 @@ class BatchResponseStream implements AnswerStream {
         if (this.#isClosed) slot.release();
         this.next(done);
       });
-    const chunk = this.pieces[this.#index]!;
+    const chunk = this.chunks[this.#index]!;
     if (chunk instanceof Uint8Array) {
-      this.pieces[this.#index++] = EMPTY_BYTES;
+      this.chunks[this.#index++] = EMPTY_BYTES;
       return done(chunk);
     }
     chunk.next((part) => {
@@ -194,7 +194,7 @@ class BatchResponseStream implements AnswerStream {
 
   close(): void {
     this.#isClosed = true;
-    for (const chunk of this.pieces.splice(0)) if (!(chunk instanceof Uint8Array)) chunk.close();
+    for (const chunk of this.chunks.splice(0)) if (!(chunk instanceof Uint8Array)) chunk.close();
     this.#slot?.release();
     this.closed();
   }

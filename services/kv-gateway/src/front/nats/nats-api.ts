@@ -228,12 +228,12 @@ export class NatsApi {
     this.#fail(
       name,
       caller,
-      responseTooLargeFailure(name, (outcome.stream ?? outcome.pieces ?? outcome.bytes).length, bytesMax),
+      responseTooLargeFailure(name, (outcome.stream ?? outcome.chunks ?? outcome.bytes).length, bytesMax),
     );
   }
 
   /** Publishes a response. A large one counts as memory in use until it has left this process. */
-  #send(reply: string, { bytes, pieces: chunks, stream, hold: memoryHandle }: OkOutcome, options: PublishOptions): boolean {
+  #send(reply: string, { bytes, chunks, stream, hold: memoryHandle }: OkOutcome, options: PublishOptions): boolean {
     const { transport } = this;
     if (stream !== undefined) {
       if (options.whole !== true && transport.publishStream?.(reply, stream, options) === true) return true;

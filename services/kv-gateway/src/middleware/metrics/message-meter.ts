@@ -31,7 +31,7 @@ export function countedMethod(method: ApiMethod, meter: MessageMeter): ApiMethod
     meter.received(request.length);
     return method(request, context, (outcome) => {
       if (outcome.kind === "ok") {
-        meter.sent(outcome.bytes.length + (outcome.pieces?.length ?? 0));
+        meter.sent(outcome.bytes.length + (outcome.chunks?.length ?? 0));
         outcome.parts?.counters.push((bytes) => meter.sent(bytes, 0));
       }
       done(outcome);
