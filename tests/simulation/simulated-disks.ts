@@ -3,7 +3,7 @@ import type { EntryId, LogIndex } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import { MemoryDisk, type LogStorage, SlottedAnchor } from "@quorate/storage";
 import { MemoryLogDisk, MemoryLogStorage } from "../../libs/storage/testing/memory-log-storage";
-import { MemorySnapshotStorage, MemoryStatePlace } from "../../libs/storage/testing/memory-snapshot-storage";
+import { MemorySnapshotStorage, MemoryStateDisks } from "../../libs/storage/testing/memory-snapshot-storage";
 import type { Boundary, Disk } from "./schedule";
 import { MemoryHoldMarks } from "../../services/raft-node/testing/applier-stand-ins";
 import type { SimulatedMemberOptions } from "./simulated-member-options";
@@ -20,7 +20,7 @@ const BOOTSTRAP_SYNCS = 4;
  */
 export class SimulatedDisks {
   readonly #log = new MemoryLogDisk({ syncedKept: LOSSES_MAX });
-  readonly #state = new MemoryStatePlace<StateColumn>(STATE_COLUMNS);
+  readonly #state = new MemoryStateDisks<StateColumn>(STATE_COLUMNS);
   readonly #anchor: CrashingAnchorDisk;
   readonly holdMarks = new MemoryHoldMarks();
   /** The highest index that a process may have applied, even if the state has lost it. */
@@ -68,7 +68,7 @@ export class SimulatedDisks {
     const log = MemoryLogStorage.open(copyRowsInto(new MemoryLogDisk(), this.#log));
     const { index } = log.start.compacted;
     const { disk, sealed } = this.#state;
-    const stateCopy = new MemoryStatePlace<StateColumn>(STATE_COLUMNS);
+    const stateCopy = new MemoryStateDisks<StateColumn>(STATE_COLUMNS);
     copyRowsInto(stateCopy.disk, sealed?.index === index ? sealed.disk : disk);
     return { log, storage: new MemorySnapshotStorage(stateCopy, index) };
   }

@@ -14,7 +14,7 @@ import { newTokenProvider } from "@quorate/tokens";
 import { ProcessExchange } from "@quorate/transport";
 import type { SourceId } from "@quorate/watch";
 import { encodeCommandBatch, encodeLeaderNotice, Subjects } from "@quorate/wire";
-import { MemorySnapshotStorage, MemoryStatePlace } from "../../libs/storage/testing/memory-snapshot-storage";
+import { MemorySnapshotStorage, MemoryStateDisks } from "../../libs/storage/testing/memory-snapshot-storage";
 import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import { WatchApi, type WatchApiDependencies } from "../../services/kv-gateway/src/api/watch/watch-api";
 import { committedEntry } from "../../services/raft-node/src/apply/committed-entries";
@@ -37,7 +37,7 @@ function valueOf(letter: string, bytes: number): Uint8Array {
 }
 
 function newState(): AppliedState {
-  const storage = new MemorySnapshotStorage(new MemoryStatePlace<StateColumn>(STATE_COLUMNS), 0 as LogIndex);
+  const storage = new MemorySnapshotStorage(new MemoryStateDisks<StateColumn>(STATE_COLUMNS), 0 as LogIndex);
   return new AppliedState({ storage });
 }
 

@@ -280,7 +280,7 @@ export class BackupRepository {
       if (!(error instanceof BlobMissingError)) throw error;
       const { cluster } = this.options;
       throw new NoSuchBackupError(
-        `There is no backup ${id} of the cluster "${cluster}" in ${this.dependencies.store.place}`,
+        `There is no backup ${id} of the cluster "${cluster}" in ${this.dependencies.store.location}`,
       );
     }
   }

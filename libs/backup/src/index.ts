@@ -44,7 +44,7 @@ export {
   type BackupRecord,
   type Manifest,
   type RevisionMark,
-  type StreamPlace,
+  type StreamPosition,
 } from "./manifest";
 export { planMerge } from "./merge-plan";
 export { mergeBackups, readChain, readEnd } from "./pieces";

@@ -13,7 +13,7 @@ export type BackupKind = "full" | "incremental";
 export const BACKUP_FORMAT = 4;
 
 /** The position of a backup in the stream of a continuous backup. See `stream.ts`. */
-export interface StreamPlace {
+export interface StreamPosition {
   readonly id: string;
   /** An incremental backup has the log entries after this one, up to its `appliedIndex`. 0 in a full one. */
   readonly sinceIndex: number;
@@ -27,7 +27,7 @@ export interface BackupHead extends Pick<BackupLineage, "lineage" | "branch" | "
   readonly kind: BackupKind;
   /** The backup on which an incremental one is based, and the hash of its data. A backup in a stream has none. */
   readonly parent: { readonly id: string; readonly sha256: string } | undefined;
-  readonly stream?: StreamPlace | undefined;
+  readonly stream?: StreamPosition | undefined;
   readonly cluster: string;
   readonly clusterId: bigint;
   /** The member whose state it is. */

@@ -4,7 +4,7 @@ import { BlobExistsError, BlobMissingError } from "../src/blobs/errors";
 
 /** Blobs in memory, for tests. */
 export class MemoryBlobStore implements BlobStore {
-  readonly place = "memory";
+  readonly location = "memory";
   readonly #blobs = new Map<string, { readonly bytes: Uint8Array; readonly modifiedAt: number }>();
 
   /** @param now Milliseconds since 1970. */

@@ -6,7 +6,7 @@ describe("Heap", () => {
     const step = fc.tuple(fc.nat(15), fc.option(fc.nat(30)));
     await fc.assert(
       fc.property(fc.array(step, { maxLength: 200, size: "max" }), (steps) => {
-        const items = Array.from({ length: 16 }, () => ({ order: 0, place: -1 }));
+        const items = Array.from({ length: 16 }, () => ({ order: 0, heapIndex: -1 }));
         const heap = new Heap<(typeof items)[number]>((a, b) => a.order < b.order);
         const held = new Set<(typeof items)[number]>();
         for (const [at, order] of steps) {

@@ -1,7 +1,7 @@
 /** An item that remembers its index in the heap, so that it can be moved or removed without a search. */
 export interface HeapItem {
   /** The item's index in `Heap.items`, or -1 while it is not in the heap. */
-  place: number;
+  heapIndex: number;
 }
 
 /** A binary heap. Each change is O(log size). */
@@ -14,15 +14,15 @@ export class Heap<T extends HeapItem> {
 
   /** Adds the item, or repositions it after its priority has changed. */
   set(item: T): void {
-    this.#sift(item, item.place < 0 ? this.items.push(item) - 1 : item.place);
+    this.#sift(item, item.heapIndex < 0 ? this.items.push(item) - 1 : item.heapIndex);
   }
 
   /** Does nothing if the item is not in the heap. */
   delete(item: T): void {
-    if (item.place < 0) return;
+    if (item.heapIndex < 0) return;
     const last = this.items.pop()!;
-    if (last !== item) this.#sift(last, item.place);
-    item.place = -1;
+    if (last !== item) this.#sift(last, item.heapIndex);
+    item.heapIndex = -1;
   }
 
   /** Sifts the item up or down from the index `from`, until the heap is in order. */
@@ -36,7 +36,7 @@ export class Heap<T extends HeapItem> {
       index = this.#move(child, index);
     }
     items[index] = item;
-    item.place = index;
+    item.heapIndex = index;
   }
 
   /**
@@ -47,7 +47,7 @@ export class Heap<T extends HeapItem> {
   #move(from: number, to: number): number {
     const item = this.items[from]!;
     this.items[to] = item;
-    item.place = to;
+    item.heapIndex = to;
     return from;
   }
 }

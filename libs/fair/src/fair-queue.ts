@@ -26,7 +26,7 @@ class Flow<T> implements HeapItem {
   start = 0;
   finish = 0;
   arrival = 0;
-  place = -1;
+  heapIndex = -1;
   /** The total cost of the items queued in this flow. */
   waiting = 0;
   /** The item that this flow serves next. */
@@ -183,7 +183,7 @@ function propagate<T>(changed: Flow<T>, waitingDelta: number, chargedCost: numbe
     const { group: parent, first } = flow;
     if (parent === undefined) return;
     const activeChildren = parent.busy!;
-    if (flow.place < 0) flow.start = Math.max(flow.start, parent.now);
+    if (flow.heapIndex < 0) flow.start = Math.max(flow.start, parent.now);
     else if (waitingDelta < 0 && chargedCost > 0) parent.now = Math.max(parent.now + chargedCost / activeChildren.items.length, flow.start);
     flow.start += chargedCost;
     if (first !== undefined) {

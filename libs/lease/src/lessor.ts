@@ -189,8 +189,8 @@ export class Lessor {
       deadline,
       checkpointed: remainingSeconds > 0,
       checkpointAt: 0,
-      expiry: { id, at: 0, place: -1 },
-      checkpoint: { id, at: 0, place: -1 },
+      expiry: { id, at: 0, heapIndex: -1 },
+      checkpoint: { id, at: 0, heapIndex: -1 },
     };
     this.#leases.set(id, lease);
     this.#armExpiryTimer(lease);
@@ -215,7 +215,7 @@ export class Lessor {
 
 /** Adds a timer to the heap. A timer that is already in the heap keeps its time. */
 function schedule(heap: Heap<LeaseTimer>, timer: LeaseTimer, dueAt: number): void {
-  if (timer.place >= 0) return;
+  if (timer.heapIndex >= 0) return;
   timer.at = dueAt;
   heap.set(timer);
 }

@@ -10,7 +10,7 @@ import { readRecord, writeRecord } from "./record/record-file";
 import { RECORD_FILE } from "./record-schema";
 
 /** A `--data-dir` of either kind: that of a separate raft-node, or that of `quorate member`, which contains the raft-node's directory. */
-export interface DataPlace {
+export interface DataDirectoryHandle {
   readonly directory: string;
   readonly nodeDir: string;
   readonly isSeparateNode: boolean;
@@ -19,7 +19,7 @@ export interface DataPlace {
 }
 
 /** Detects the kind of a data directory. An empty one counts as that of `quorate member`. */
-export function dataPlaceAt(directory: string): DataPlace {
+export function dataDirectoryHandle(directory: string): DataDirectoryHandle {
   const isSeparateNode =
     [LOG_DIRECTORY, RECORD_FILE].some((name) => existsSync(join(directory, name))) ||
     isQuarantining(directory) ||

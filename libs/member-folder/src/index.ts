@@ -64,6 +64,6 @@ export {
 } from "./record/record-file";
 export { AGREEMENT, LINEAGE, RECORD_FILE, RECORD_FORMAT } from "./record-schema";
 export { readRecoveryFile, RECOVERY_FORMAT } from "./record/recovery-file";
-export { isPlacingData, placeStagedData, STAGED_DATA } from "./node/first-data";
+export { isPlacingData, installStagedData, STAGED_DATA } from "./node/first-data";
 export * from "./record/order-file";
 export * from "./data-place";

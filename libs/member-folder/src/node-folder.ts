@@ -7,7 +7,7 @@ import { ID } from "@quorate/storage";
 import { ANCHOR_FILE, anchorOf, LOG_DIRECTORY } from "./node/anchor-of";
 import { explainFence, fenceOf } from "./node/fence-mark";
 import { isPlacingData } from "./node/first-data";
-import { hasInPlaceOrder } from "./record/order-file";
+import { hasInPlaceIntent } from "./record/order-file";
 import { readRecord } from "./record/record-file";
 import { isHalfRestored } from "./node/target-directory";
 import { isQuarantining, quarantinedIn } from "./node/quarantine";
@@ -29,7 +29,7 @@ export function readNodeDirectory(path: string): DiskState {
 function findUnfinishedOperation(path: string, { recovery }: MemberRecord): DiskState["unfinished"] {
   if (isQuarantining(path)) return "quarantine";
   if (isPlacingData(path)) return "initial-backup";
-  return recovery.state === "applying" || hasInPlaceOrder(path) ? "recovery-in-place" : undefined;
+  return recovery.state === "applying" || hasInPlaceIntent(path) ? "recovery-in-place" : undefined;
 }
 
 function classifyContents(path: string, { membership, directoryId }: MemberRecord): DiskState["contents"] {

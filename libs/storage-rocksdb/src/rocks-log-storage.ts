@@ -94,7 +94,7 @@ function logOptions({
   directory,
   tailBytesMax = 8 * MIB,
 }: RocksLogStorageOptions): KeyValueLogStorageOptions {
-  return { place: directory, tailBytesMax };
+  return { location: directory, tailBytesMax };
 }
 
 /** Closes the store after an error, so that it doesn't stay locked. */

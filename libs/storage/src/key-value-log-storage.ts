@@ -100,7 +100,7 @@ export class KeyValueLogStorage implements LogStorage {
     const { identity: existing } = new LogReader(options, store).owner();
     if (existing !== undefined) {
       throw new StorageIdentityError(
-        `Cannot create a member in ${options.place}: it holds ${describeMember(existing)} already. ` +
+        `Cannot create a member in ${options.location}: it holds ${describeMember(existing)} already. ` +
           `Start that member instead, or choose another directory`,
       );
     }
@@ -133,11 +133,11 @@ export class KeyValueLogStorage implements LogStorage {
     const { format = LOG_FORMAT, identity } = reader.owner();
     if (identity === undefined) {
       throw new EmptyLogError(
-        `Cannot open the log in ${options.place}: there is no member in it. A member that lost its directory must ` +
+        `Cannot open the log in ${options.location}: there is no member in it. A member that lost its directory must ` +
           `be removed from the cluster and added as a new one; never start it again under its old id`,
       );
     }
-    assertExpected(options.place, identity, expected);
+    assertExpected(options.location, identity, expected);
     migrateLog(store, identity, format);
     const start = reader.start(identity);
     const batch = store.batch();

@@ -22,7 +22,7 @@ const EMPTY_RANGE_START = new Uint8Array(0);
 
 export interface LogReaderOptions {
   /** Where the log is, for error texts: usually a directory. */
-  readonly place: string;
+  readonly location: string;
   /** Maximum bytes of entry data in `start.tail`. The last entry and all uncommitted ones are always in it. */
   readonly tailBytesMax: number;
 }
@@ -54,7 +54,7 @@ export class LogReader {
     if (decoded === undefined) throw this.#corruptionError("the identity row is corrupt");
     if (decoded.format > LOG_FORMAT) {
       throw new StorageFormatError(
-        `Cannot open the log in ${this.#options.place}: it has format ${decoded.format}, this version reads up to format ` +
+        `Cannot open the log in ${this.#options.location}: it has format ${decoded.format}, this version reads up to format ` +
           `${LOG_FORMAT}. Nothing was changed. Start the version that wrote it, or a newer one`,
       );
     }
@@ -186,7 +186,7 @@ export class LogReader {
 
   #corruptionError(problem: string): StorageCorruptionError {
     return new StorageCorruptionError(
-      `Cannot trust the log in ${this.#options.place}: ${problem}. ` +
+      `Cannot trust the log in ${this.#options.location}: ${problem}. ` +
         `Do not delete or edit files in it. If the cluster serves without this member, replace it by a new one`,
     );
   }

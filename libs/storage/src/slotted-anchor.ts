@@ -11,7 +11,7 @@ import { StorageFormatError } from "./errors";
 /** Holds the two slots of an anchor, one after the other. */
 export interface AnchorMedium extends Disposable {
   /** Where the anchor is, for error texts: usually a path. */
-  readonly place: string;
+  readonly location: string;
   /**
    * Returns all bytes, or none if nothing was ever written.
    *
@@ -71,7 +71,7 @@ export class SlottedAnchor implements Anchor {
     for (const slot of slots) {
       if (slot.kind !== "newer-format") continue;
       throw new StorageFormatError(
-        `Cannot read the anchor in ${medium.place}: it has format ${slot.format}, this version reads up to format ` +
+        `Cannot read the anchor in ${medium.location}: it has format ${slot.format}, this version reads up to format ` +
           `${ANCHOR_FORMAT}. Nothing was changed. Start the version that wrote it, or a newer one`,
       );
     }

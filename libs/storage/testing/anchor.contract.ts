@@ -3,7 +3,7 @@ import type { Anchor, AnchorRecord } from "../src/anchor";
 import { ANCHOR_SLOT_BYTES } from "../src/anchor-slot";
 
 /** A file or disk for the anchor of one member. */
-export interface AnchorPlace {
+export interface AnchorFixture {
   open(): Anchor;
   /** Changes one bit of the byte at `offset`. The anchor must be closed. */
   flip(offset: number): Promise<void>;
@@ -20,9 +20,9 @@ const record = (index: number, vote?: bigint, chain?: number): AnchorRecord => (
 });
 
 /** Tests that every {@link Anchor} must pass. Call it at the top level of a spec file. */
-export function anchorContract(name: string, newFixture: () => Promise<AnchorPlace>): void {
+export function anchorContract(name: string, newFixture: () => Promise<AnchorFixture>): void {
   describe(`${name} as an Anchor`, () => {
-    let fixture: AnchorPlace;
+    let fixture: AnchorFixture;
     beforeEach(async () => (fixture = await newFixture()));
 
     const write = (...records: readonly AnchorRecord[]): void => {

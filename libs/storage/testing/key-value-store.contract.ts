@@ -5,7 +5,7 @@ import type { KeyValueIterator, KeyValueScanOptions, KeyValueStore } from "../sr
 export type ContractColumn = "one" | "two";
 
 /** A directory or disk in which a store with the columns "one" and "two" can be opened repeatedly. */
-export interface KeyValueStorePlace {
+export interface KeyValueStoreFixture {
   open(): Promise<KeyValueStore<ContractColumn>>;
 }
 
@@ -14,9 +14,9 @@ export interface KeyValueStorePlace {
  *
  * @param newFixture Makes an empty fixture. Called once per test.
  */
-export function keyValueStoreContract(name: string, newFixture: () => Promise<KeyValueStorePlace>): void {
+export function keyValueStoreContract(name: string, newFixture: () => Promise<KeyValueStoreFixture>): void {
   describe(`${name} as a KeyValueStore`, () => {
-    let fixture: KeyValueStorePlace;
+    let fixture: KeyValueStoreFixture;
     let store: KeyValueStore<ContractColumn>;
 
     beforeEach(async () => {

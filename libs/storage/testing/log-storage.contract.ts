@@ -6,7 +6,7 @@ import type { LogColumn } from "../src/log-rows";
 import type { LogIdentity, LogStorage, LogWrite } from "../src/log-storage";
 
 /** A directory or disk for the log of one member. */
-export interface LogStoragePlace {
+export interface LogStorageFixture {
   create(bootstrap: LogFoundation): Promise<LogStorage>;
   open(expected?: LogExpectation, options?: { readonly tailBytesMax: number }): Promise<LogStorage>;
   /** Changes one byte of a row, or deletes the row. The log must be closed. */
@@ -31,9 +31,9 @@ const configuration: Configuration = {
  *
  * @param newFixture Makes an empty fixture. Called once per test.
  */
-export function logStorageContract(name: string, newFixture: () => Promise<LogStoragePlace>): void {
+export function logStorageContract(name: string, newFixture: () => Promise<LogStorageFixture>): void {
   describe(`${name} as a LogStorage`, () => {
-    let fixture: LogStoragePlace;
+    let fixture: LogStorageFixture;
     let log: LogStorage;
 
     beforeEach(async () => {

@@ -4,7 +4,7 @@ import { ANCHOR_SLOT_BYTES } from "../src/anchor-slot";
 
 /** The slots of an anchor in memory. They survive every crash. */
 export class MemoryAnchorDisk implements AnchorMedium {
-  readonly place = "the memory disk";
+  readonly location = "the memory disk";
   #bytes = new Uint8Array(0);
 
   read(): Uint8Array {

@@ -69,7 +69,7 @@ export class MemoryLogDisk extends MemoryDisk<LogColumn> {
 const TAIL_BYTES_MAX = 8 * 1024 * 1024;
 const LOCATION = "the memory disk";
 
-type MemoryLogOptions = Partial<Omit<KeyValueLogStorageOptions, "place">>;
+type MemoryLogOptions = Partial<Omit<KeyValueLogStorageOptions, "location">>;
 
 /**
  * A {@link LogStorage} in memory. It stores the same rows as the one on RocksDB, so simulations test the encoding and the checks
@@ -80,7 +80,7 @@ export const MemoryLogStorage = {
   create(disk: MemoryLogDisk, bootstrap: LogFoundation, options: MemoryLogOptions = {}): LogStorage {
     return closeOnError(new MemoryKeyValueStore(disk), (store) =>
       KeyValueLogStorage.create(
-        { place: LOCATION, tailBytesMax: TAIL_BYTES_MAX, ...options },
+        { location: LOCATION, tailBytesMax: TAIL_BYTES_MAX, ...options },
         store,
         bootstrap,
       ),
@@ -94,7 +94,7 @@ export const MemoryLogStorage = {
    */
   open(disk: MemoryLogDisk, expected?: LogExpectation, options: MemoryLogOptions = {}): LogStorage {
     return closeOnError(new MemoryKeyValueStore(disk), (store) =>
-      KeyValueLogStorage.open({ place: LOCATION, tailBytesMax: TAIL_BYTES_MAX, ...options }, store, expected),
+      KeyValueLogStorage.open({ location: LOCATION, tailBytesMax: TAIL_BYTES_MAX, ...options }, store, expected),
     );
   },
 };

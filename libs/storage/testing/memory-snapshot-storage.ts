@@ -5,7 +5,7 @@ import { MemoryKeyValueStore } from "../src/memory-key-value-store";
 import type { SnapshotStorage } from "../src/snapshot-storage";
 
 /** The durable data of a {@link MemorySnapshotStorage}. Open it again to restart the member. */
-export class MemoryStatePlace<Column extends string> {
+export class MemoryStateDisks<Column extends string> {
   disk: MemoryDisk<Column>;
   sealed: { readonly index: LogIndex; readonly disk: MemoryDisk<Column> } | undefined;
 
@@ -16,12 +16,12 @@ export class MemoryStatePlace<Column extends string> {
 
 /** A {@link SnapshotStorage} in memory. Each step calls back before it returns, and is durable then. */
 export class MemorySnapshotStorage<Column extends string> implements SnapshotStorage<Column> {
-  readonly #disks: MemoryStatePlace<Column>;
+  readonly #disks: MemoryStateDisks<Column>;
   #store: MemoryKeyValueStore<Column>;
   #staging: MemoryKeyValueStore<Column> | undefined;
 
   /** @param compacted The index after which the log begins. A snapshot sealed at this index becomes the state. */
-  constructor(disks: MemoryStatePlace<Column>, compacted: LogIndex) {
+  constructor(disks: MemoryStateDisks<Column>, compacted: LogIndex) {
     this.#disks = disks;
     if (disks.sealed?.index === compacted) disks.disk = disks.sealed.disk;
     disks.sealed = undefined;

@@ -6,7 +6,7 @@ import type { SnapshotStorage } from "../src/snapshot-storage";
 type Column = "a" | "b";
 
 /** The state of one member. It can be opened again after it was closed. */
-export interface SnapshotStoragePlace {
+export interface SnapshotStorageFixture {
   open(compacted: LogIndex): Promise<SnapshotStorage<Column>>;
 }
 
@@ -16,11 +16,11 @@ export interface SnapshotStoragePlace {
  *
  * @param newFixture Makes an empty fixture with the columns "a" and "b". Called once per test.
  */
-export function snapshotStorageContract(name: string, newFixture: () => Promise<SnapshotStoragePlace>): void {
+export function snapshotStorageContract(name: string, newFixture: () => Promise<SnapshotStorageFixture>): void {
   describe(`${name} as a SnapshotStorage`, () => {
     const SNAPSHOT = 7 as LogIndex;
     const NONE = 0 as LogIndex;
-    let fixture: SnapshotStoragePlace;
+    let fixture: SnapshotStorageFixture;
     let storage: SnapshotStorage<Column>;
 
     beforeEach(async () => {

@@ -37,7 +37,7 @@ describe("ProcessExchange", () => {
     return { time, network, node, gateway, elsewhere: network.connect("elsewhere") };
   }
 
-  type Place = ReturnType<typeof start>;
+  type TestProcess = ReturnType<typeof start>;
 
   function respond(transport: Transport, subject: string): string[] {
     const heard: string[] = [];
@@ -48,7 +48,7 @@ describe("ProcessExchange", () => {
     return heard;
   }
 
-  function ask({ time }: Place, transport: Transport, subject: string, payload: Uint8Array): string {
+  function ask({ time }: TestProcess, transport: Transport, subject: string, payload: Uint8Array): string {
     const results: string[] = [];
     transport.request(subject, payload, { timeoutMs: 50 }, (result: RequestResult) =>
       results.push(result.kind === "answer" ? textOf(result.payload) : result.kind),

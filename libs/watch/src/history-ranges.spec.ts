@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import type { KeyRange } from "@quorate/mvcc";
-import { create, event, HubBench, one, place } from "../testing/hub-bench";
+import { create, event, HubBench, one, eventPosition } from "../testing/hub-bench";
 import type { WatchCommand } from "./types";
 
 const between = (from: string, to: string): KeyRange => ({ key: utf8(from), rangeEnd: utf8(to) });
@@ -40,7 +40,7 @@ describe("a read of history", () => {
     const later = [one("c"), between("c", "e"), one("d"), one("a"), between("b", "\0")];
     bench.command(1, ...later.map((range, at) => create(at + 2, range, 2)));
     bench.told();
-    bench.hub.history({ ...query, next: place(11), events: [event("c", 5)] });
+    bench.hub.history({ ...query, next: eventPosition(11), events: [event("c", 5)] });
     expect(bench.deliveries()).toMatchObject([
       { items: [{ watchers: [1] }, { watchers: [2] }], behind: [3, 4, 5, 6] },
     ]);
@@ -58,7 +58,7 @@ describe("a read of history", () => {
         const isSecond = query.from.main >= 302 && query.from.main < 602;
         bench.hub.history({
           ...query,
-          next: place(query.from.main + 1),
+          next: eventPosition(query.from.main + 1),
           events: [],
           skipped: isSecond ? skipped : 0,
         });

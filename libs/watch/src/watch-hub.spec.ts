@@ -6,7 +6,7 @@ import {
   EVERYTHING,
   HubBench,
   one,
-  place,
+  eventPosition,
   revision,
   stream,
   watcher,
@@ -40,7 +40,7 @@ describe("WatchHub", () => {
       withoutPrevious: true,
     });
     expect(bench.told()).toEqual(["1/1: a@11 revision=11 next=12"]);
-    expect(hub.nextHistoryQuery()).toEqual({ from: place(11), withPrevious: true, ...OF_A });
+    expect(hub.nextHistoryQuery()).toEqual({ from: eventPosition(11), withPrevious: true, ...OF_A });
     bench.history(11, 12, [event("a", 11)]);
     expect([bench.told(), hub.wantsPrevious]).toEqual([["1/2: a@11|prev revision=11 next=12"], true]);
     bench.command(1, { kind: "cancel", watcher: watcher(2) });
@@ -407,14 +407,14 @@ describe("WatchHub", () => {
     it("sends an empty last part if it has no event for the watcher", () => {
       const bench = benchWithGap(create(1, one("b")));
       bench.hub.history({
-        from: place(11),
-        next: place(11, 5),
+        from: eventPosition(11),
+        next: eventPosition(11, 5),
         withPrevious: false,
         events: log.slice(0, 5),
       });
       bench.hub.history({
-        from: place(11, 5),
-        next: place(12),
+        from: eventPosition(11, 5),
+        next: eventPosition(12),
         withPrevious: false,
         events: log.slice(5, 6),
       });
@@ -426,7 +426,7 @@ describe("WatchHub", () => {
       bench.open(1);
       bench.command(1, { ...create(1, one("a"), 11), nextSub: 3, seen: revision(12) });
       expect(bench.told()).toEqual(["1/created 1 next=11.3 revision=12"]);
-      expect(bench.hub.nextHistoryQuery()).toEqual({ from: place(11, 3), withPrevious: false, ...OF_A });
+      expect(bench.hub.nextHistoryQuery()).toEqual({ from: eventPosition(11, 3), withPrevious: false, ...OF_A });
       bench.readHistory(log, 100);
       bench.readHistory(log, 100);
       expect(bench.told()).toEqual(["1/1: a@11 a@11 revision=11 next=12", "1/1: a@12 revision=12 next=13"]);
@@ -448,7 +448,7 @@ describe("WatchHub", () => {
     it("reads previous key-values only for watchers that need them", () => {
       const bench = benchWithGap(create(1, one("a")), create(2, one("a"), 12, { prevKv: true }));
       expect(bench.hub.nextHistoryQuery()).toEqual({
-        from: place(11),
+        from: eventPosition(11),
         withPrevious: false,
         wasSynced: true,
         ...OF_A,
@@ -456,7 +456,7 @@ describe("WatchHub", () => {
       bench.readHistory(log, 100);
       expect(bench.told()).toEqual(["1/1: a@11 a@11 a@11 a@11 a@12 revision=12 next=13"]);
       expect(bench.hub.nextHistoryQuery()).toEqual({
-        from: place(12),
+        from: eventPosition(12),
         withPrevious: true,
         wasSynced: true,
         ...OF_A,

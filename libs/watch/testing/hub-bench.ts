@@ -52,7 +52,7 @@ export function create(
   };
 }
 
-export function place(main: number, sub = 0): EventPosition {
+export function eventPosition(main: number, sub = 0): EventPosition {
   return { main: revision(main), sub };
 }
 
@@ -128,7 +128,7 @@ export class HubBench {
 
   /** Passes whole revisions of history. */
   history(from: number, next: number, events: readonly WatchEvent[]): void {
-    this.hub.history({ from: place(from), next: place(next), withPrevious: true, events });
+    this.hub.history({ from: eventPosition(from), next: eventPosition(next), withPrevious: true, events });
   }
 
   /**
@@ -143,11 +143,11 @@ export class HubBench {
     const last = remaining.at(-1)?.main;
     if (last === undefined) return; // not written yet
     let events = remaining.slice(0, eventsMax);
-    let next = place(last + 1);
+    let next = eventPosition(last + 1);
     const firstOmitted = remaining[eventsMax];
     if (firstOmitted !== undefined) {
       const completeRevisions = sub > 0 ? [] : events.filter((each) => each.main < firstOmitted.main);
-      next = completeRevisions.length > 0 ? place(firstOmitted.main) : place(firstOmitted.main, sub + events.length);
+      next = completeRevisions.length > 0 ? eventPosition(firstOmitted.main) : eventPosition(firstOmitted.main, sub + events.length);
       if (completeRevisions.length > 0) events = completeRevisions;
     }
     const isRequested = ({ key }: WatchEvent): boolean =>

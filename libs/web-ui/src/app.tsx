@@ -10,7 +10,7 @@ import { useObserved } from "./observed";
 import { RightsContext, useRightsSource } from "./parts/access";
 import { iconUrl, Sign } from "./parts/sign";
 import { Age } from "./parts/times";
-import { usePlace } from "./place";
+import { useRoute } from "./place";
 import { chosenOf, linkTo } from "./values/place-text";
 import { ClusterView } from "./views/cluster-view";
 import { KeysView } from "./views/keys-view";
@@ -73,7 +73,7 @@ function Layout({
   readonly condition: Condition;
   readonly overview: Live<Overview>;
 }): VNode {
-  const view = chosenOf(Object.keys(VIEWS), usePlace().view);
+  const view = chosenOf(Object.keys(VIEWS), useRoute().view);
   const [, View] = VIEWS[view]!;
   const [isEditing, setEditing] = useState(false);
   const rights = useRightsSource();

@@ -1,26 +1,26 @@
 // The router. The URL's hash is the only store of what a view shows. Two things stay out of it on purpose, so that a link can't turn them on: whether editing is allowed, and whether a Secret's data are shown.
 import { Observed, useObserved } from "./observed";
-import { linkTo, parsePlace, type Place } from "./values/place-text";
+import { linkTo, parseRoute, type ViewRoute } from "./values/place-text";
 
-const currentRoute = new Observed(parsePlace(location.hash));
+const currentRoute = new Observed(parseRoute(location.hash));
 addEventListener("hashchange", syncFromHash);
 
-export function usePlace(): Place {
+export function useRoute(): ViewRoute {
   return useObserved(currentRoute);
 }
 
 /** Navigates to a route. The back button returns to the current one. */
-export function goTo(route: Place): void {
+export function goTo(route: ViewRoute): void {
   location.hash = linkTo(route);
   syncFromHash();
 }
 
 /** Replaces the current route without a new history entry, for a detail such as an expanded directory. */
-export function adjustTo(route: Place): void {
+export function adjustTo(route: ViewRoute): void {
   history.replaceState(null, "", linkTo(route));
   syncFromHash();
 }
 
 function syncFromHash(): void {
-  currentRoute.set(parsePlace(location.hash));
+  currentRoute.set(parseRoute(location.hash));
 }

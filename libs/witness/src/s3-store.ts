@@ -71,7 +71,7 @@ class S3Store implements WitnessStore {
     const content = parseContent(text);
     if (content?.name !== name || !hadMarker) return { kind: "missing" };
     // A write with an empty condition would be unconditional.
-    if (!ETag || unquoted(ETag) === "") throw new Error(`${this.bucket.place} sends no ETag`);
+    if (!ETag || unquoted(ETag) === "") throw new Error(`${this.bucket.location} sends no ETag`);
     if (content.half === undefined) return { kind: "open", version: ETag };
     // The first check of the marker may have come before the claim.
     if (!(await this.#hasMarker(name, signal))) return { kind: "missing" };
@@ -123,7 +123,7 @@ class S3Store implements WitnessStore {
 
   async writeNote(name: string, member: bigint, text: string, signal: AbortSignal): Promise<void> {
     const outcome = await retryWhileThrottled(() => this.#put(noteKey(name, member), text, {}, signal), signal);
-    if (outcome !== "written") throw new Error(`${this.bucket.place} answers a write with ${outcome}`);
+    if (outcome !== "written") throw new Error(`${this.bucket.location} answers a write with ${outcome}`);
     if (!(await this.#hasMarker(name, signal))) await this.#delete(noteKey(name, member), signal);
   }
 

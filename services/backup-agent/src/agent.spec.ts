@@ -269,7 +269,7 @@ describe("BackupAgent", () => {
   it("reports a store that is away at the start or full later, and goes on when it works", async () => {
     const bed = new TestBed();
     const open = jest.fn<Promise<BlobStore>, []>().mockRejectedValue(new BlobStoreError("share", "away"));
-    const agent = bed.start("a", {}, new DeferredBlobStore({ place: "share", open }));
+    const agent = bed.start("a", {}, new DeferredBlobStore({ location: "share", open }));
     await bed.pass(5 * SECOND);
     const notices = bed.requestBackup(true);
     await bed.pass(15 * SECOND);

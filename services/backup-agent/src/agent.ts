@@ -125,7 +125,7 @@ export class BackupAgent {
     this.#catalog = catalog;
     this.#due = new DueRuns({ ...schedules, retryMs: RETRY_MS });
     this.#metrics = new AgentMetrics(registry, () => this.#gauges());
-    const events = new BackupEvents(self.id, store.place, () => wall.wallNow());
+    const events = new BackupEvents(self.id, store.location, () => wall.wallNow());
     const abort = new AbortController();
     const publish: BackupHealthDependencies["publish"] = (event, details) =>
       transport.publish(
@@ -294,7 +294,7 @@ export class BackupAgent {
   }
 
   #checkStall(): void {
-    const { place: location, trouble: retryReason } = this.dependencies.store;
+    const { location, trouble: retryReason } = this.dependencies.store;
     const msSinceProgress = this.#continuous?.stillMs ?? 0;
     const why =
       retryReason ?? (msSinceProgress > SEGMENT_STUCK_MS ? `no progress for ${Math.floor(msSinceProgress / 1000)} s` : undefined);
@@ -384,7 +384,7 @@ export class BackupAgent {
     return {
       active: this.#self,
       standby: this.#election.others,
-      target: this.dependencies.store.place,
+      target: this.dependencies.store.location,
       targetAddress: this.options.targetAddress,
       ...this.options.files,
       bytesPerSecondMax: this.options.bytesPerSecondMax,

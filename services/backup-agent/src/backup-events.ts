@@ -15,12 +15,12 @@ export class BackupEvents {
   /** @param processId The key under which this process counts its failures. It must differ between processes. */
   constructor(
     private readonly counter: string,
-    private readonly place: string,
+    private readonly location: string,
     private readonly wallClock: () => number,
   ) {}
 
   made({ id, kind, revision, bytes }: MadeBackup): EventRecord {
-    const text = `${kind} backup ${id} of revision ${revision} was made in ${this.place} (${sizeText(bytes)})`;
+    const text = `${kind} backup ${id} of revision ${revision} was made in ${this.location} (${sizeText(bytes)})`;
     return { id: `backup/${id}`, time: this.wallClock(), kind: "backup", text };
   }
 

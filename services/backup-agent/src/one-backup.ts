@@ -54,7 +54,7 @@ export async function makeBackup(
     clock: systemClock,
     drawTransfer,
   });
-  const events = new BackupEvents(randomBytes(4).toString("hex"), store.place, Date.now);
+  const events = new BackupEvents(randomBytes(4).toString("hex"), store.location, Date.now);
   const catalog = new BackupCatalog({ repository });
   const guard = new TargetGuard({ target, host: hostname() }, { store, repository, catalog, source });
   using _permit = beginsAnew ? guard.permitLoss() : undefined;

@@ -17,7 +17,7 @@ describe("a command in a hint keeps the user's values when it is pasted", () => 
       cluster: "c",
       clusterId: 1n,
       members,
-      places: [{ memberId: 1n, directory: "" }],
+      memberDirectories: [{ memberId: 1n, directory: "" }],
       next: "",
     };
     const initialCluster = "m1=http://[::1]:2380,m 2=http://m2:2380";

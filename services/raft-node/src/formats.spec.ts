@@ -15,7 +15,7 @@ import {
 import { MemoryKeyValueStore } from "@quorate/storage";
 import {
   MemorySnapshotStorage,
-  MemoryStatePlace,
+  MemoryStateDisks,
 } from "../../../libs/storage/testing/memory-snapshot-storage";
 import { decodeSnapshotChunk, decodeSnapshotRows } from "@quorate/wire";
 import { FORMATS } from "./formats";
@@ -92,7 +92,7 @@ describe("the format of a state", () => {
 
 describe("the data that a member sends", () => {
   const time = new VirtualTime();
-  const storage = new MemorySnapshotStorage(new MemoryStatePlace<StateColumn>(STATE_COLUMNS), 0 as LogIndex);
+  const storage = new MemorySnapshotStorage(new MemoryStateDisks<StateColumn>(STATE_COLUMNS), 0 as LogIndex);
   const sent: Uint8Array[] = [];
   const lane = new SnapshotHandler(
     { chunkBytesMax: 1000, windowChunks: 1 },

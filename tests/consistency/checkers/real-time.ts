@@ -2,7 +2,7 @@ import type { Operation } from "./history";
 import { violated } from "./violation";
 
 /** An operation with its revision. */
-export interface Placed {
+export interface OrderedOperation {
   readonly operation: Operation;
   readonly revision: number;
   /** True if the operation created this revision, false if it only saw it. */
@@ -16,12 +16,12 @@ export interface Placed {
  * @throws {HistoryViolation}
  */
 export function checkRealTime(
-  ordered: readonly Placed[],
+  ordered: readonly OrderedOperation[],
   violation = "an operation comes before another one that had returned before its call",
 ): void {
   const byCall = ordered.toSorted((a, b) => a.operation.calledAt - b.operation.calledAt);
   const byReturn = ordered.toSorted((a, b) => a.operation.returnedAt - b.operation.returnedAt);
-  let newest: Placed | undefined;
+  let newest: OrderedOperation | undefined;
   let returnedCount = 0;
   for (const current of byCall) {
     for (; byReturn[returnedCount]!.operation.returnedAt < current.operation.calledAt; returnedCount += 1) {

@@ -19,7 +19,7 @@ import {
   stampedAt,
   type Effect,
 } from "./naive-contents";
-import { checkRealTime, type Placed } from "./real-time";
+import { checkRealTime, type OrderedOperation } from "./real-time";
 import { NotCheckedError, violated } from "./violation";
 
 /** The revision of an empty store. */
@@ -84,7 +84,7 @@ class RevisionReplay {
   /** All writes, by the key and the value that they put. */
   readonly #writers: ReadonlyMap<string, Operation>;
   readonly #unknown: Set<Operation>;
-  readonly #ordered: Placed[] = [];
+  readonly #ordered: OrderedOperation[] = [];
 
   constructor(
     operations: readonly Operation[],

@@ -1,6 +1,6 @@
 import type { Configuration, LogIndex } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
-import { MemorySnapshotStorage, MemoryStatePlace } from "../../../libs/storage/testing/memory-snapshot-storage";
+import { MemorySnapshotStorage, MemoryStateDisks } from "../../../libs/storage/testing/memory-snapshot-storage";
 import { logOf } from "../../../libs/raft/testing/log-fixtures";
 import { at, LoneMember, member, term } from "../../../libs/raft/testing/lone-member";
 import { linesWith, RaftScene } from "./raft-scenario";
@@ -46,7 +46,7 @@ describe("snapshots", () => {
   it.each(["before the log begins behind it", "afterwards"] as const)(
     "etcd #14569: a member can start after a power loss with a staged snapshot, %s",
     (when) => {
-      const place = new MemoryStatePlace<StateColumn>(STATE_COLUMNS);
+      const place = new MemoryStateDisks<StateColumn>(STATE_COLUMNS);
       const storage = new MemorySnapshotStorage(place, 0 as LogIndex);
       storage.stage((staging) => {
         const batch = staging.batch();

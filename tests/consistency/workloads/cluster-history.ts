@@ -101,7 +101,7 @@ export class ClusterHistory implements AsyncDisposable {
     const endpoints = gatewaysOf(this.cluster).map((name, index) => {
       return { store: this.stores[index]!, address: this.cluster.address(name) };
     });
-    this.#leases = new RecordedLeases(options, { recorder: this.recorder, prng: this.#prng, places: endpoints });
+    this.#leases = new RecordedLeases(options, { recorder: this.recorder, prng: this.#prng, endpoints });
     return this.#leases;
   }
 

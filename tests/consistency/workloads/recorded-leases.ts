@@ -41,10 +41,10 @@ export class RecordedLeases {
     private readonly dependencies: {
       readonly recorder: HistoryRecorder;
       readonly prng: Prng;
-      readonly places: readonly HolderEndpoint[];
+      readonly endpoints: readonly HolderEndpoint[];
     },
   ) {
-    const { places: endpoints } = dependencies;
+    const { endpoints } = dependencies;
     this.#holders = Array.from({ length: options.holders }, (_, index) =>
       this.#runHolder(options.firstClient + index, endpoints[index % endpoints.length]!),
     );
@@ -59,7 +59,7 @@ export class RecordedLeases {
   /** Also waits for the end of all leases. @throws {NotInTimeError} A key lives much longer than its lease. */
   async stop(withinMs: number): Promise<void> {
     await this.abandon();
-    const { store } = this.dependencies.places[0]!;
+    const { store } = this.dependencies.endpoints[0]!;
     const everything = { kind: "range", key: LEASE_PREFIX, rangeEnd: `${LEASE_PREFIX}~` } as const;
     await eventually("all leases to end", { withinMs, everyMs: 250 }, async () => {
       const outcome = await store.call(everything);

@@ -19,7 +19,7 @@ const DENIED = "etcdserver: permission denied";
 const NOBODY = "etcdserver: user name is empty";
 
 /** A cluster whose broker lets applications in, but not among its members. */
-interface Place extends AsyncDisposable {
+interface Deployment extends AsyncDisposable {
   readonly cluster: string;
   readonly brokerUrl: string;
   readonly brokerCredentials: string | undefined;
@@ -27,7 +27,7 @@ interface Place extends AsyncDisposable {
   readonly member: string;
 }
 
-async function servicesApart(): Promise<Place> {
+async function servicesApart(): Promise<Deployment> {
   const cluster = await GuardedCluster.start();
   await untilWritable(cluster.address, START_MS);
   return {
@@ -39,7 +39,7 @@ async function servicesApart(): Promise<Place> {
   };
 }
 
-async function memberWithBroker(flags: readonly string[] = []): Promise<Omit<Place, "brokerCredentials">> {
+async function memberWithBroker(flags: readonly string[] = []): Promise<Omit<Deployment, "brokerCredentials">> {
   const members = await MemberCluster.plan({ members: 1, flags: ["--event-subjects", "on", ...flags] });
   members.start("m1");
   const { address, natsUrl: brokerUrl } = members.planOf("m1");
@@ -52,7 +52,7 @@ async function memberWithBroker(flags: readonly string[] = []): Promise<Omit<Pla
   };
 }
 
-async function memberWithSecrets(): Promise<Place> {
+async function memberWithSecrets(): Promise<Deployment> {
   const directory = await temporaryDirectory("applications");
   const args = ["broker-config", "--cluster", "any", "--out", directory.path, "--clients", "app"];
   const { exitCode, stderr } = await run(nodeExecutable, [serviceMain("quorate"), ...args], {
@@ -81,7 +81,7 @@ describe.each([
   ],
   ["a member whose applications have secrets", memberWithSecrets],
 ])("users over NATS: %s", (_topology, start) => {
-  let place: Place;
+  let place: Deployment;
   let app: GuardedApplication;
   let root: QuorateClient;
   let ann: QuorateClient;

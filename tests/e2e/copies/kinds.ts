@@ -4,14 +4,14 @@ import { freePorts } from "../../harness/ports";
 import { base64, ROOT, type Server } from "./server";
 
 /** A column of the store, or a row of the column `meta`. */
-export type Place = Exclude<StateColumn, "meta"> | MetaRow;
+export type StateSection = Exclude<StateColumn, "meta"> | MetaRow;
 
 /** A kind of state that clients can see. */
 export interface Kind {
   /** Its row in the tables of the manual. */
   readonly name: string;
   /** The places that `change` writes. */
-  readonly places: readonly Place[];
+  readonly places: readonly StateSection[];
   /** etcd has nothing of this kind. */
   readonly isOwn?: true;
   /** Writes what `change` needs. */

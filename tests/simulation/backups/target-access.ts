@@ -24,7 +24,7 @@ const NEVER = new Promise<never>(() => undefined);
 
 /** One agent's connection to the target: requests take time, fail in an outage, and end with the process. */
 export class TargetAccess implements BlobStore {
-  readonly place: string;
+  readonly location: string;
   /** When its last complete listing began. It can't know of later corruption. */
   listedAt = -Infinity;
   /** When each request that is being retried began. */
@@ -34,7 +34,7 @@ export class TargetAccess implements BlobStore {
   #listing = { at: -Infinity, waiting: new Set<string>() };
 
   constructor(private readonly dependencies: TargetAccessDependencies) {
-    this.place = dependencies.target().place;
+    this.location = dependencies.target().location;
   }
 
   get trouble(): string | undefined {
@@ -98,7 +98,7 @@ export class TargetAccess implements BlobStore {
       await pause(2000, clock);
     }
     this.retried.delete(request);
-    if (target().outage !== undefined) throw new BlobStoreError(this.place, "it is down");
+    if (target().outage !== undefined) throw new BlobStoreError(this.location, "it is down");
     if (!survives()) return NEVER;
     const result = effect();
     return survives() ? result : NEVER;

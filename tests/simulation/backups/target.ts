@@ -17,7 +17,7 @@ export interface Blob {
 
 /** The in-memory backup target that all clusters share, with its injected faults. Its requests take no time: `target-access.ts` adds the latency for the agents. */
 export class Target implements BlobStore {
-  readonly place = "the target";
+  readonly location = "the target";
   readonly blobs = new Map<string, Blob>();
   /** Blobs that can't be read, and directories that can't be listed. */
   readonly refused = new Set<string>();
@@ -45,7 +45,7 @@ export class Target implements BlobStore {
   put(name: string, bytes: Uint8Array): BlobInfo {
     if (this.blobs.has(name)) throw new BlobExistsError(name);
     if (this.capacityBytes < Infinity && this.usedBytes + bytes.length > this.capacityBytes)
-      throw new BlobStoreError(this.place, "it is full");
+      throw new BlobStoreError(this.location, "it is full");
     this.blobs.set(name, { bytes, modifiedAt: this.date() });
     return { name, bytes: bytes.length, modifiedAt: this.date() };
   }
@@ -53,7 +53,7 @@ export class Target implements BlobStore {
   async *read(name: string): AsyncGenerator<Uint8Array> {
     const blob = this.blobs.get(name);
     if (blob === undefined) throw new BlobMissingError(name);
-    if (this.isRefused(name)) throw new BlobUnreadableError(this.place, name, "permission denied");
+    if (this.isRefused(name)) throw new BlobUnreadableError(this.location, name, "permission denied");
     yield Uint8Array.from(blob.bytes);
   }
 
@@ -77,7 +77,7 @@ export class Target implements BlobStore {
       const blob = this.blobs.get(name);
       if (blob === undefined) continue;
       if (this.refused.size > 0 && this.refused.has(directoryOf(name))) {
-        const refusal = new BlobUnreadableError(this.place, directoryOf(name), "permission denied");
+        const refusal = new BlobUnreadableError(this.location, directoryOf(name), "permission denied");
         if (skipped === undefined) throw refusal;
         skipped(refusal);
         continue;
@@ -92,7 +92,7 @@ export class Target implements BlobStore {
   }
 
   remove(name: string): void {
-    if (this.refused.has(directoryOf(name))) throw new BlobStoreError(this.place, "permission denied");
+    if (this.refused.has(directoryOf(name))) throw new BlobStoreError(this.location, "permission denied");
     this.blobs.delete(name);
     this.refused.delete(name);
   }

@@ -1,10 +1,10 @@
 import {
-  inPlaceOrderFor,
+  createInPlaceIntent,
   buildSurvey,
   keepOrderFor,
   lossLines,
   planRecovery,
-  type InPlaceOrder,
+  type RecoveryIntent,
   type Plan,
   type RecoveryFacts,
   type RecoveryDirectory,
@@ -186,7 +186,7 @@ export class Operator {
     }
   }
 
-  #createIntent(plan: Plan, machine: Machine): InPlaceOrder {
+  #createIntent(plan: Plan, machine: Machine): RecoveryIntent {
     const { world } = this;
     if (plan.kind === "keep-side") {
       this.#confirm([], [], this.#abandonedSide(plan.otherSide, plan.lineage));
@@ -197,7 +197,7 @@ export class Operator {
     const reached = this.#reachableCopies(machine).filter(({ clusterId }) => clusterId === chosen.lineage.clusterId);
     this.#confirm(lossLines(plan.losses), reached, otherSide && this.#abandonedSide(otherSide, chosen.lineage));
     this.source = machine;
-    return inPlaceOrderFor(plan, world.drawId(), world.now);
+    return createInPlaceIntent(plan, world.drawId(), world.now);
   }
 
   /** Surveys the members. A running raft-node reports only on its own cluster. For a stopped one, the command queries each listed member through the brokers. */

@@ -1,4 +1,4 @@
-import { NO_RECORD, type MemberRecord, type InPlaceOrder } from "@quorate/lifecycle";
+import { NO_RECORD, type MemberRecord, type RecoveryIntent } from "@quorate/lifecycle";
 import type { LogEnd } from "@quorate/lineage";
 import { AppliedState } from "../../../services/raft-node/src/disk/applied-state";
 import type { LogTime } from "../../../services/raft-node/src/lifecycle/log-times";
@@ -11,7 +11,7 @@ import type { SimulatedMember } from "../simulated-member";
 export class Volume {
   record: MemberRecord = NO_RECORD;
   /** The recovery intent that `quorate recover` has stored. */
-  order: InPlaceOrder | undefined;
+  order: RecoveryIntent | undefined;
   /** The simulated member, which has the log, the state and the anchor. */
   member: SimulatedMember | undefined;
   timeline: TimelineContents & { readonly clusterId?: bigint } = {};

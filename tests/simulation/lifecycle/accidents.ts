@@ -240,7 +240,7 @@ export class Accidents {
       this.all.killAll();
       this.all.recover(machine);
       for (const other of this.world.machines)
-        if ((other.disk.restoreOrder ?? other.disk.inPlaceOrder) === undefined) other.start();
+        if ((other.disk.restoreOrder ?? other.disk.inPlaceIntent) === undefined) other.start();
     },
     backUp: () => {
       const leader = this.machines.findLast(({ node }) => node?.leads)?.node;

@@ -1,14 +1,14 @@
 import { randomPick } from "@quorate/base";
-import type { InPlaceOrder } from "@quorate/lifecycle";
+import type { RecoveryIntent } from "@quorate/lifecycle";
 import { ancestorIn } from "@quorate/lineage";
 import { decodeMembershipEntry } from "@quorate/wire";
 import { planInPlaceRecovery } from "../../../services/raft-node/src/startup/force-new-cluster/plan-new-cluster";
 import { appliedOf, changed, includes, lastOf } from "./data";
-import type { Place } from "./node";
+import type { NodeMachine } from "./node";
 import { check } from "./violation";
 
 /** Does to a simulated disk what `recoverInPlace` does to a real log. The jump of the revision has specs of its own. */
-export function continueData({ disk, world, name }: Place, intent: InPlaceOrder): void {
+export function continueData({ disk, world, name }: NodeMachine, intent: RecoveryIntent): void {
   const data = disk.data!;
   const { lineage, isSource } = intent;
   const { clusterId } = lineage;

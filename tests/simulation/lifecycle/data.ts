@@ -4,7 +4,7 @@ import {
   statesOf,
   type Corruption,
   type DiskState,
-  type InPlaceOrder,
+  type RecoveryIntent,
   type MemberRecord,
 } from "@quorate/lifecycle";
 import type { ClusterIdentity, Lineage, LogEnd } from "@quorate/lineage";
@@ -76,7 +76,7 @@ export interface Disk {
   /** The restored data that `quorate recover` has staged. */
   restoreOrder?: Disk | undefined;
   /** The intent of a recovery in place that `quorate recover` has stored. */
-  inPlaceOrder?: InPlaceOrder | undefined;
+  inPlaceIntent?: RecoveryIntent | undefined;
   /** What etcd's restore has left. The members of one restore share `data.origin`. */
   etcd?:
     { readonly member: NonNullable<DiskState["etcd"]>; readonly mark: number; readonly data: Data } | undefined;

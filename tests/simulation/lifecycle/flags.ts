@@ -1,7 +1,7 @@
 import { randomChance } from "@quorate/base";
 import type { Flags } from "@quorate/lifecycle";
 import type { Lineage } from "@quorate/lineage";
-import type { Node, Place } from "./node";
+import type { Node, NodeMachine } from "./node";
 
 export const CLUSTER = "c";
 /** The id of a cluster that gets it from its flags: raft-nodes are given one, and etcd's restore derives one. */
@@ -25,7 +25,7 @@ export function nodeFlags(memberId: bigint, clusterId = FLAGS_CLUSTER_ID, lineag
 }
 
 /** Returns the flags that make a machine the only member of a new cluster. A raft-node with ids in its flags needs a new id for that. */
-export function forcingFlags({ flags: { givenIds }, world }: Place): Partial<Flags> {
+export function forcingFlags({ flags: { givenIds }, world }: NodeMachine): Partial<Flags> {
   if (world.isSeparateNode && !world.givesIds && randomChance(world.prng, 0.5))
     return { ...onSharedBrokers(`c${world.nextId()}`), forceNewCluster: true };
   const own =
@@ -43,6 +43,6 @@ export function addedFlags(id: bigint, { membership, data, machine, lineage }: N
 }
 
 /** Returns the flags by which a new member finds the cluster of `contact`. */
-export function contactFlags({ world, flags, url }: Place): Partial<Flags> {
+export function contactFlags({ world, flags, url }: NodeMachine): Partial<Flags> {
   return world.isSeparateNode ? onSharedBrokers(flags.cluster) : { givenPeers: [url] };
 }

@@ -9,7 +9,7 @@ import { hasCopy } from "./copies";
 import { emptyDisk, endOf, lastOf } from "./data";
 import { addedFlags, contactFlags, forcingFlags, nodeFlags, onSharedBrokers } from "./flags";
 import type { Ending, Machine } from "./machine";
-import type { Node, Place } from "./node";
+import type { Node, NodeMachine } from "./node";
 import { keepSide, recover } from "./recover";
 import { checkOneSideServes, checkReadiness } from "./rules";
 import { failOver } from "./sites";
@@ -183,7 +183,7 @@ function restoreMajority(machine: Machine, standbySite: string | undefined, worl
     .filter(hasCopy)
     .map(({ disk }) => disk.data!.origin)
     .find((candidate) => candidate === machine.disk.data?.origin);
-  const isOwn = (other: Place): boolean => origin === undefined || other.disk.data?.origin === origin;
+  const isOwn = (other: NodeMachine): boolean => origin === undefined || other.disk.data?.origin === origin;
   // The operator knows of a cluster that was forced under a new name.
   const leader = world.leaders.find(
     (candidate) => isOwn(candidate.machine) || candidate.machine.flags.cluster !== machine.flags.cluster,

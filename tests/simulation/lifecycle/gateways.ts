@@ -10,7 +10,7 @@ import type { Origin } from "./data";
 import { CLUSTER } from "./flags";
 import { GatewayMemory } from "./gateway-memory";
 import { hasGivenUp } from "./loss-check";
-import type { Node, Place } from "./node";
+import type { Node, NodeMachine } from "./node";
 import { check } from "./violation";
 
 const SUBJECTS = new Subjects(parseClusterName(CLUSTER));
@@ -20,7 +20,7 @@ const NO_LOG = { info: (): void => undefined, error: (): void => undefined };
 export class Gateways {
   #separate: SeparateGateway | undefined;
 
-  constructor(private readonly world: Place["world"]) {
+  constructor(private readonly world: NodeMachine["world"]) {
     if (world.isSeparateNode) this.restart(CLUSTER);
   }
 
@@ -63,7 +63,7 @@ class SeparateGateway {
   #next: ClusterIdentity | undefined;
 
   constructor(
-    private readonly world: Place["world"],
+    private readonly world: NodeMachine["world"],
     readonly cluster: string,
   ) {
     this.#bind(undefined);

@@ -156,7 +156,7 @@ export class Machine {
       disk.record = { ...disk.record, identity: { ...identity!, peers } };
       world.network.changed();
     }
-    const hasOrder = (disk.restoreOrder ?? disk.inPlaceOrder) !== undefined;
+    const hasOrder = (disk.restoreOrder ?? disk.inPlaceIntent) !== undefined;
     const isSteady =
       node.leader &&
       !this.otherCluster &&

@@ -42,14 +42,14 @@ import type { Endpoint, Network } from "./network";
 import { check } from "./violation";
 
 /** The machine on which a node runs, as the node and the checks see it. */
-export interface Place extends Endpoint {
+export interface NodeMachine extends Endpoint {
   readonly name: string;
   readonly flags: Flags;
   readonly placement: Placement;
   readonly node: Node | undefined;
   readonly otherCluster: OtherCluster | undefined;
   readonly lastReview: Review;
-  readonly world: Chronicle & { readonly network: Network<Place>; readonly machines: readonly Place[] };
+  readonly world: Chronicle & { readonly network: Network<NodeMachine>; readonly machines: readonly NodeMachine[] };
   disk: Disk;
   linkedNodes(): readonly Node[];
   sideReports(): readonly SideReport[];
@@ -82,7 +82,7 @@ export class Node {
   #preferred: PreferredLeader | undefined;
 
   constructor(
-    readonly machine: Place,
+    readonly machine: NodeMachine,
     readonly data: Data,
     private readonly startedAs: Lineage,
   ) {
@@ -306,7 +306,7 @@ export class Node {
   }
 
   /** Answers an applicant as the leader. */
-  judge({ name, url }: Place, request: AdmissionRequest, isTrial: boolean): Verdict {
+  judge({ name, url }: NodeMachine, request: AdmissionRequest, isTrial: boolean): Verdict {
     if (!this.leads) return { kind: "wait", why: "the leader has changed" };
     const applicant = applicantOf({ name, peerUrls: [url], clientUrls: [url], natsUrl: [] }, request);
     const outcome = judgeRequest({ kind: "admit", applicant, isTrial }, this.#situation());

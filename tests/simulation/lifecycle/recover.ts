@@ -3,7 +3,7 @@ import { randomPick } from "@quorate/base";
 import {
   admittedIdOf,
   BACKUP,
-  inPlaceOrderFor,
+  createInPlaceIntent,
   keepOrderFor,
   lineageOf,
   NO_RECORD,
@@ -126,7 +126,7 @@ export class RecoverCommand {
     if (plan.otherSide !== undefined) confirmLossOfSide(machine, plan.otherSide);
     if (plan.kind === "keep-side") {
       world.note(`${machine.name} keeps its side`);
-      disk.inPlaceOrder = keepOrderFor(plan, world.now);
+      disk.inPlaceIntent = keepOrderFor(plan, world.now);
       return;
     }
     const holders = this.#copiesBySurvey.get(plan.survey)!;
@@ -188,7 +188,7 @@ function toRecoveryDirectory({ name, disk, node, world, flags }: Machine): Recov
     ids: disk.data ?? flags.givenIds,
     isSeparateNode: world.isSeparateNode,
     isRunning: node !== undefined,
-    hasUnfinishedRecovery: (disk.restoreOrder ?? disk.inPlaceOrder) !== undefined,
+    hasUnfinishedRecovery: (disk.restoreOrder ?? disk.inPlaceIntent) !== undefined,
     hasEtcdData: disk.etcd !== undefined,
   };
 }
@@ -214,7 +214,7 @@ function storeInPlaceIntent(machine: Machine, plan: NewClusterPlan, holders: Cop
   const inUse = [...holders.values()].filter(({ kind }) => kind !== "quarantined");
   world.confirmLoss(inUse.map((dataCopy) => dataCopy.disk.data!.origin!));
   world.note(`${name} is recovered in place`);
-  disk.inPlaceOrder = inPlaceOrderFor(plan, 2n * world.nextId() + 1n, world.now);
+  disk.inPlaceIntent = createInPlaceIntent(plan, 2n * world.nextId() + 1n, world.now);
 }
 
 function stageRestore(machine: Machine, plan: NewClusterPlan, holders: CopiesByDescription): void {

@@ -2,16 +2,16 @@ import { mayBeClone, storedOrderOf, type MemberRecord } from "@quorate/lifecycle
 import { isSameCluster, supersedes, type Lineage } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
 import { appliedOf, includes, lastOf, type Origin } from "./data";
-import type { Node, Place } from "./node";
+import type { Node, NodeMachine } from "./node";
 import { check } from "./violation";
 
 /** Checks that no empty cluster is bootstrapped beside a known one. */
-export function checkBootstrap(initialMember: Place, { agreement }: MemberRecord, seenMachines: readonly Place[]): void {
+export function checkBootstrap(initialMember: NodeMachine, { agreement }: MemberRecord, seenMachines: readonly NodeMachine[]): void {
   const { world, flags, name } = initialMember;
   const isFollowing = world.machines.some(({ disk }) => disk.record.agreement === agreement);
   if (agreement === undefined || isFollowing) return;
   // A clone has the name of an initial member that says it is empty.
-  const hasOnlyCopy = (candidate: Place): boolean =>
+  const hasOnlyCopy = (candidate: NodeMachine): boolean =>
     candidate.disk.data !== undefined && !world.machines.some((other) => other !== candidate && other.name === candidate.name);
   const existingMember =
     [
@@ -23,7 +23,7 @@ export function checkBootstrap(initialMember: Place, { agreement }: MemberRecord
 }
 
 /** Checks that a member that has lost its data doesn't come back under its id, if any member that it reaches knows that it has run. If none does, its start looks like a first one, as in etcd. */
-export function checkFirstStart(machine: Place, memberId: MemberId, lineage: Lineage): void {
+export function checkFirstStart(machine: NodeMachine, memberId: MemberId, lineage: Lineage): void {
   const { directoryId } = machine.disk.record;
   const peersThatKnowIt = machine
     .linkedNodes()
@@ -47,7 +47,7 @@ export function checkFirstStart(machine: Place, memberId: MemberId, lineage: Lin
  * @param admitting The leader that would admit the member again.
  * @param isYielding True if that leader is of another cluster.
  */
-export function checkQuarantine({ disk, name, world }: Place, admitting: Node, isYielding: boolean): void {
+export function checkQuarantine({ disk, name, world }: NodeMachine, admitting: Node, isYielding: boolean): void {
   const { data, corruption, record } = disk;
   if (data?.origin === undefined || corruption !== undefined) return;
   const { origin } = data;
@@ -87,7 +87,7 @@ export function checkQuarantine({ disk, name, world }: Place, admitting: Node, i
  * the cluster that acknowledged them.
  */
 export function checkGivingWay(
-  { disk: { data, corruption }, name, world }: Place,
+  { disk: { data, corruption }, name, world }: NodeMachine,
   record: MemberRecord,
 ): void {
   const intent = storedOrderOf(record);
@@ -145,7 +145,7 @@ export class MeetingCheck {
   /** Since when a member has met another cluster without a report. */
   #since = new Map<Node, number>();
 
-  check(nodes: readonly Node[], { now, network }: Place["world"]): void {
+  check(nodes: readonly Node[], { now, network }: NodeMachine["world"]): void {
     if (nodes.filter(({ leads }) => leads).length < 2) return this.#since.clear();
     const led = nodes.filter(({ leader, data }) => leader !== undefined && data.origin !== undefined);
     const meet = (node: Node, other: Node): boolean =>
@@ -167,7 +167,7 @@ const YIELD_MS_MAX = 6000;
 export class GivingWayCheck {
   #since = new Map<Node, number>();
 
-  check(nodes: readonly Node[], { now, network, isSeparateNode }: Place["world"]): void {
+  check(nodes: readonly Node[], { now, network, isSeparateNode }: NodeMachine["world"]): void {
     const seesSuccessor = ({ lineage, machine, membership, isFenced }: Node): boolean =>
       // A copy keeps away from its original, and a restored cluster is meant to stay.
       !isFenced &&
@@ -195,7 +195,7 @@ const UNREACHED_MS = 6000;
 export class ReachCheck {
   #since = new Map<Node, number>();
 
-  check(nodes: readonly Node[], { now }: Place["world"]): void {
+  check(nodes: readonly Node[], { now }: NodeMachine["world"]): void {
     const cut = nodes.filter(
       ({ leads, leader, machine }) => !leads && leader && !machine.linkedNodes().includes(leader),
     );

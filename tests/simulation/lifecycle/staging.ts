@@ -32,7 +32,7 @@ export class Staging {
         ...copyOf(disk),
         data: { ...disk.data!, origin },
         restoreOrder: undefined,
-        inPlaceOrder: undefined,
+        inPlaceIntent: undefined,
       };
       world.network.isolate(copy);
       copy.start();

@@ -33,14 +33,14 @@ import type { LifecycleHost } from "../../../services/raft-node/src/lifecycle/ru
 import { quarantining } from "./copies";
 import { appliedOf, endOf, lastOf, storeRecord } from "./data";
 import { CLUSTER } from "./flags";
-import { lacksEntry, type Node, type Place } from "./node";
+import { lacksEntry, type Node, type NodeMachine } from "./node";
 import { checkRecordFiles } from "./record-files";
 import { checkFirstStart, checkBootstrap, checkGivingWay, checkQuarantine } from "./rules";
 import { continueData } from "./continue-data";
 import { check } from "./violation";
 
 /** The machine of a starting member. */
-export interface HostMachine extends Place {
+export interface HostMachine extends NodeMachine {
   wait: WaitDescription | undefined;
   readonly target: QueryResponses["backups"];
   readonly initialBackup: QueryResponses["initialBackup"];
@@ -68,7 +68,7 @@ export class StartHost implements LifecycleHost {
   /** The process is killed after this many more changes. */
   changesLeft = Infinity;
   /** The machines whose members this process has received notices from. */
-  readonly met = new Set<Place>();
+  readonly met = new Set<NodeMachine>();
   /** The peer URLs that its broker has been told to dial since its start, while the member was cautious. */
   readonly called = new Set<string>();
   /** The result of its last listing of the backup target. */
@@ -101,7 +101,7 @@ export class StartHost implements LifecycleHost {
     check(this.#steps < STEPS_MAX, () => `${path} decides without end`);
     let unfinished: UnfinishedWork | undefined;
     if (disk.restoreOrder) unfinished = "recovery-by-restore";
-    else if (storedOrderOf(disk.record) ?? disk.inPlaceOrder) unfinished = "recovery-in-place";
+    else if (storedOrderOf(disk.record) ?? disk.inPlaceIntent) unfinished = "recovery-in-place";
     else if (disk !== this.#disk) unfinished = "settling";
     const { record, corruption, hasQuarantined, data } = disk;
     const etcd = disk.etcd?.member;
@@ -176,7 +176,7 @@ export class StartHost implements LifecycleHost {
       machine.disk.quarantined = quarantined;
       machine.disk.data = undefined;
       machine.disk.corruption = undefined;
-      machine.disk.inPlaceOrder = undefined;
+      machine.disk.inPlaceIntent = undefined;
       machine.disk.hasQuarantined = isSeparateNode || part === "data";
     }
     if (part === "member") this.#disconnect();
@@ -188,7 +188,7 @@ export class StartHost implements LifecycleHost {
     const { machine } = this;
     const { disk, world } = machine;
     const { data, mark } = disk.etcd!;
-    const isOfRestore = (other: Place): boolean =>
+    const isOfRestore = (other: NodeMachine): boolean =>
       (other.disk.etcd?.data ?? other.disk.data)?.origin === data.origin;
     const others = (): number => world.network.linked(machine).filter(isOfRestore).length;
     while (identity.forced === undefined && (1 + others()) * 2 <= appliedOf(data).membership.members.length)
@@ -220,7 +220,7 @@ export class StartHost implements LifecycleHost {
   async #finishInPlaceRecovery(): Promise<void> {
     const { disk } = this.machine;
     const stored = storedOrderOf(disk.record);
-    const intent = stored ?? disk.inPlaceOrder!;
+    const intent = stored ?? disk.inPlaceIntent!;
     this.#disconnect();
     const obstacle = findObstacle(intent, disk, disk.data === undefined ? "unreadable" : this.#logEnd());
     if (obstacle === undefined) {
@@ -229,7 +229,7 @@ export class StartHost implements LifecycleHost {
       await this.#afterChange("continues its log");
       await this.write(afterRecovery(disk.record, intent), formerId);
     }
-    if (stored === undefined) disk.inPlaceOrder = undefined;
+    if (stored === undefined) disk.inPlaceIntent = undefined;
     else storeRecord(disk, withoutOrder(disk.record));
     await this.#afterChange(
       obstacle === undefined ? "ends its recovery" : `drops its order: ${OBSTACLE_TEXTS[obstacle]}`,

@@ -6,7 +6,7 @@ import { CLUSTER, nodeFlags, onSharedBrokers } from "./flags";
 import { Gateways } from "./gateways";
 import { Machine } from "./machine";
 import { Network } from "./network";
-import type { Node, Place } from "./node";
+import type { Node, NodeMachine } from "./node";
 import { MeetingCheck, ReachCheck, GivingWayCheck } from "./rules";
 
 const TICK_MS = 1000;
@@ -72,7 +72,7 @@ export class World extends Chronicle {
     return machine;
   }
 
-  lose(machine: Place): void {
+  lose(machine: NodeMachine): void {
     machine.end();
     this.lostNames.push(machine.name);
     this.machines = this.machines.filter((other) => other !== machine);

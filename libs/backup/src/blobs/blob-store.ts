@@ -30,7 +30,7 @@ export interface ListHints {
  */
 export interface BlobStore extends AsyncDisposable {
   /** The location for messages, without credentials. */
-  readonly place: string;
+  readonly location: string;
 
   /** The reason why a request that is still being retried has failed. `undefined` if no request is being retried. */
   readonly trouble?: string | undefined;
@@ -84,7 +84,7 @@ export interface BlobStore extends AsyncDisposable {
 /** A store whose address has been parsed, but which isn't open yet. It may not exist, or be unreachable. */
 export interface BlobStoreLocation {
   /** See {@link BlobStore.location}. */
-  readonly place: string;
+  readonly location: string;
   /** Names the same store for a process with another working directory or other settings. It holds no credentials. */
   readonly address: string;
   /** Like {@link BlobStore.retryReason}, and it also covers the requests of `open`. */

@@ -3,13 +3,13 @@ import { BlobStoreError } from "./errors";
 
 /** A store that may be unusable at first. Each use tries to open it, until that succeeds. */
 export class DeferredBlobStore implements BlobStore {
-  readonly place: string;
+  readonly location: string;
   #opening: Promise<BlobStore> | undefined;
   #store: BlobStore | undefined;
   #isClosed = false;
 
   constructor(private readonly location: Omit<BlobStoreLocation, "address">) {
-    this.place = location.place;
+    this.location = location.location;
   }
 
   get trouble(): string | undefined {
@@ -22,7 +22,7 @@ export class DeferredBlobStore implements BlobStore {
 
   /** @throws {BlobStoreError} */
   open(): Promise<BlobStore> {
-    if (this.#isClosed) return Promise.reject(new BlobStoreError(this.place, "the store was closed"));
+    if (this.#isClosed) return Promise.reject(new BlobStoreError(this.location, "the store was closed"));
     return (this.#opening ??= this.location.open().then(
       (store) => (this.#store = store),
       (error: unknown) => {

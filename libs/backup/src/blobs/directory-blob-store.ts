@@ -51,7 +51,7 @@ export class DirectoryBlobStore implements BlobStore {
   readonly hasNoMarkers = true;
 
   private constructor(
-    readonly place: string,
+    readonly location: string,
     private readonly hardLink: typeof link,
   ) {}
 
@@ -86,15 +86,15 @@ export class DirectoryBlobStore implements BlobStore {
 
   async write(name: string, content: AsyncIterable<Uint8Array>): Promise<BlobInfo> {
     checkBlobName(name);
-    const path = join(this.place, name);
-    const unfinished = join(this.place, UNFINISHED_DIRECTORY, `${name.split("/")[0]}~${randomUUID()}`);
-    const owner = await this.#withStoreError(() => ownerFor(this.place, name, UNFINISHED_DIRECTORY));
+    const path = join(this.location, name);
+    const unfinished = join(this.location, UNFINISHED_DIRECTORY, `${name.split("/")[0]}~${randomUUID()}`);
+    const owner = await this.#withStoreError(() => ownerFor(this.location, name, UNFINISHED_DIRECTORY));
     const bytes = await this.#writeUnfinishedFile(unfinished, content, owner);
     try {
       return await this.#withStoreError(async () => {
         await this.#publish(name, unfinished, owner);
         await syncRenamedFile(path);
-        await syncDirectories(this.place, dirname(path));
+        await syncDirectories(this.location, dirname(path));
         const { mtimeMs } = await lstat(path);
         return { name, bytes, modifiedAt: Math.floor(mtimeMs) };
       });
@@ -111,7 +111,7 @@ export class DirectoryBlobStore implements BlobStore {
     const fail = async (error: unknown): Promise<never> => {
       throw await this.#toReadError(name, error);
     };
-    const file = await open(join(this.place, name), constants.O_RDONLY | constants.O_NOFOLLOW).catch(fail);
+    const file = await open(join(this.location, name), constants.O_RDONLY | constants.O_NOFOLLOW).catch(fail);
     try {
       for (;;) {
         const { bytesRead, buffer } = await file
@@ -127,18 +127,18 @@ export class DirectoryBlobStore implements BlobStore {
 
   async *list(prefix: string, onSkipped?: (directory: BlobUnreadableError) => void): AsyncGenerator<BlobInfo> {
     checkBlobPrefix(prefix);
-    yield* await new DirectoryListing(this.place, prefix, onSkipped).blobs();
+    yield* await new DirectoryListing(this.location, prefix, onSkipped).blobs();
   }
 
   async delete(name: string): Promise<void> {
     checkBlobName(name);
-    const path = join(this.place, name);
+    const path = join(this.location, name);
     await this.#withStoreError(async () => {
       await unlink(path).catch(absent);
       await syncDirectories(dirname(path), dirname(path)).catch(ignoreDiskFull).catch(absent);
       // Above the blob's own directory, the top directory stays: new blobs get its owner.
       let directory = dirname(name);
-      while ((await removeIfEmpty(this.place, join(this.place, directory))) && dirname(directory).includes("/"))
+      while ((await removeIfEmpty(this.location, join(this.location, directory))) && dirname(directory).includes("/"))
         directory = dirname(directory);
     });
   }
@@ -154,7 +154,7 @@ export class DirectoryBlobStore implements BlobStore {
       }
       // A process that died may have left empty directories.
       for (const path of await this.#olderThan(ageMs, directory))
-        if (isOwn(`${directory}/${basename(path)}`) && (await removeIfEmpty(this.place, path))) swept += 1;
+        if (isOwn(`${directory}/${basename(path)}`) && (await removeIfEmpty(this.location, path))) swept += 1;
       return swept;
     });
   }
@@ -163,14 +163,14 @@ export class DirectoryBlobStore implements BlobStore {
 
   /** Gives a complete file its name. @throws An error with the code `EEXIST`, if there is a file with this name. */
   async #publish(name: string, from: string, owner: Owner | undefined): Promise<void> {
-    const to = join(this.place, name);
+    const to = join(this.location, name);
     try {
       return await this.#createInDirectory(dirname(name), owner, () => this.hardLink(from, to)); // fails if the file exists, unlike `rename`
     } catch (error) {
       if (!NO_HARD_LINK_CODES.includes(codeOf(error))) throw error;
     }
     // Without hard links, a second file reserves the name. So nobody can create the blob between the check and `rename`.
-    const reservation = join(this.place, UNFINISHED_DIRECTORY, reservationFileName(name));
+    const reservation = join(this.location, UNFINISHED_DIRECTORY, reservationFileName(name));
     await (await createFile(reservation, owner)).close();
     try {
       if ((await lstat(to).catch(absent)) !== undefined)
@@ -208,8 +208,8 @@ export class DirectoryBlobStore implements BlobStore {
     for (let attempt = 1; ; attempt += 1) {
       try {
         await (owner === undefined
-          ? makeDirectory(join(this.place, directory))
-          : makeOwnedDirectories(owner, this.place, directory));
+          ? makeDirectory(join(this.location, directory))
+          : makeOwnedDirectories(owner, this.location, directory));
         return await create();
       } catch (error) {
         if (codeOf(error) !== "ENOENT" || attempt === CREATE_ATTEMPTS) throw error;
@@ -220,8 +220,8 @@ export class DirectoryBlobStore implements BlobStore {
   /** Paths in a directory that are older than `ageMs`, as far as they can be read. */
   async #olderThan(ageMs: number, directory: string): Promise<string[]> {
     const old: string[] = [];
-    for (const entry of (await readdir(join(this.place, directory)).catch(ignoreFileError)) ?? []) {
-      const path = join(this.place, directory, entry);
+    for (const entry of (await readdir(join(this.location, directory)).catch(ignoreFileError)) ?? []) {
+      const path = join(this.location, directory, entry);
       const info = await lstat(path).catch(ignoreFileError);
       if (info !== undefined && Date.now() - info.mtimeMs >= ageMs) old.push(path);
     }
@@ -233,20 +233,20 @@ export class DirectoryBlobStore implements BlobStore {
     // If the directory itself can't be entered, every blob fails with the same code.
     const isBlobSpecific =
       isFaultOfItem(error) &&
-      (await stat(`${this.place}/.`).then(
+      (await stat(`${this.location}/.`).then(
         () => true,
         () => false,
       ));
     return isBlobSpecific
-      ? new BlobUnreadableError(this.place, name, messageOf(error), error)
-      : new BlobStoreError(this.place, messageOf(error), error);
+      ? new BlobUnreadableError(this.location, name, messageOf(error), error)
+      : new BlobStoreError(this.location, messageOf(error), error);
   }
 
   async #withStoreError<T>(work: () => Promise<T>): Promise<T> {
     try {
       return await work();
     } catch (error) {
-      throw new BlobStoreError(this.place, messageOf(error), error);
+      throw new BlobStoreError(this.location, messageOf(error), error);
     }
   }
 }

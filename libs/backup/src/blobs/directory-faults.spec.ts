@@ -20,7 +20,7 @@ const locked: string[] = [];
 beforeEach(async () => {
   if (IS_ROOT) process.seteuid!(USER);
   path = mkdtempSync(join(tmpdir(), "quorate-blobs-"));
-  store = new DeferredBlobStore({ place: path, open: () => DirectoryBlobStore.open(path) });
+  store = new DeferredBlobStore({ location: path, open: () => DirectoryBlobStore.open(path) });
   for (const name of ["a/1/data", "a/2/data", "a/3/data"]) await store.write(name, streamOfChunks(Buffer.from(name)));
 });
 afterEach(() => {

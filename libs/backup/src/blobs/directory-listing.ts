@@ -12,7 +12,7 @@ export class DirectoryListing {
   readonly #isDenied = new Map<string, boolean>();
 
   constructor(
-    private readonly place: string,
+    private readonly root: string,
     private readonly prefix: string,
     private readonly skipped: ((directory: BlobUnreadableError) => void) | undefined,
   ) {}
@@ -31,7 +31,7 @@ export class DirectoryListing {
   }
 
   async #readDirectory(directory: string): Promise<{ blobs: BlobInfo[]; directories: string[] }> {
-    const { place, prefix } = this;
+    const { root: place, prefix } = this;
     const blobs: BlobInfo[] = [];
     const directories: string[] = [];
     // With the trailing dot, a directory with read but no execute permission fails here. Otherwise the error would be blamed on each of its subdirectories.
@@ -53,8 +53,8 @@ export class DirectoryListing {
   #skip(directory: string, error: unknown): undefined {
     const containsPrefix = directory === "" || this.prefix.startsWith(`${directory}/`);
     if (containsPrefix || this.skipped === undefined || !isFaultOfItem(error))
-      throw new BlobStoreError(this.place, messageOf(error), error);
-    this.skipped(new BlobUnreadableError(this.place, directory, messageOf(error), error));
+      throw new BlobStoreError(this.root, messageOf(error), error);
+    this.skipped(new BlobUnreadableError(this.root, directory, messageOf(error), error));
     return undefined;
   }
 
@@ -63,7 +63,7 @@ export class DirectoryListing {
     const needed = uid === process.geteuid?.() ? 0o400 : 0o044;
     if ((mode & needed) === needed) return false;
     const kind = `${uid}:${gid}:${mode}`;
-    const isDenied = this.#isDenied.get(kind) ?? (await isOpenDenied(join(this.place, name)));
+    const isDenied = this.#isDenied.get(kind) ?? (await isOpenDenied(join(this.root, name)));
     if (isDenied !== undefined) this.#isDenied.set(kind, isDenied);
     return isDenied ?? false;
   }

@@ -27,7 +27,7 @@ export async function locateBlobStore(
   { create = false, warn }: OpenOptions = {},
 ): Promise<BlobStoreLocation> {
   const directory = (path: string): BlobStoreLocation => ({
-    place: resolve(path),
+    location: resolve(path),
     address: resolve(path),
     open: () => (create ? DirectoryBlobStore.open(path) : DirectoryBlobStore.openExisting(path)),
   });

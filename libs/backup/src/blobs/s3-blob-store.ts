@@ -40,10 +40,10 @@ const ARCHIVE_CLASSES: readonly unknown[] = ["GLACIER", "DEEP_ARCHIVE"];
 
 /** Stores blobs as objects of a bucket, on S3 or a compatible server. */
 export class S3BlobStore implements BlobStore {
-  readonly place: string;
+  readonly location: string;
 
   private constructor(private readonly bucket: S3Bucket) {
-    this.place = bucket.place;
+    this.location = bucket.location;
   }
 
   /** @throws {BlobStoreError} The address is wrong, there is no such bucket, or the credentials don't allow its use. */
@@ -59,7 +59,7 @@ export class S3BlobStore implements BlobStore {
   ): Promise<BlobStoreLocation> {
     const unopened = await S3Bucket.locate(address, limits, warn);
     return {
-      place: unopened.place,
+      location: unopened.location,
       address: unopened.address,
       get trouble() {
         return unopened.trouble;
@@ -93,7 +93,7 @@ export class S3BlobStore implements BlobStore {
       await this.bucket.send(put);
     } else await this.#upload(name, [first, second.value], parts);
     const info = await this.#stat(name);
-    if (info === undefined) throw new BlobStoreError(this.place, `${name} is missing after it was stored`);
+    if (info === undefined) throw new BlobStoreError(this.location, `${name} is missing after it was stored`);
     return info;
   }
 
@@ -118,7 +118,7 @@ export class S3BlobStore implements BlobStore {
       if (offset === 0) size = ContentLength ?? Infinity;
       else if ($metadata.httpStatusCode !== 206) {
         stream.destroy();
-        throw new BlobStoreError(this.place, "the server can't continue a transfer that was interrupted");
+        throw new BlobStoreError(this.location, "the server can't continue a transfer that was interrupted");
       }
       try {
         for await (const chunk of stream as AsyncIterable<Buffer>) {
@@ -164,7 +164,7 @@ export class S3BlobStore implements BlobStore {
       // The remaining pages hold the newest backups. Without them, a restore would choose an old one.
       if (!token || usedTokens.has(token))
         throw new BlobStoreError(
-          this.place,
+          this.location,
           "the server truncates a listing, and gives no new continuation token",
         );
       usedTokens.add(token);
@@ -220,7 +220,7 @@ export class S3BlobStore implements BlobStore {
   async #toReadError(name: string, error: BlobStoreError): Promise<Error> {
     if (await this.bucket.meansMissing(error, name)) return new BlobMissingError(name);
     if (!refusesOneObject(error)) return error;
-    return new BlobUnreadableError(this.place, name, this.bucket.reasonFor(error), error.cause);
+    return new BlobUnreadableError(this.location, name, this.bucket.reasonFor(error), error.cause);
   }
 
   async #upload(name: string, firstParts: readonly Buffer[], remainingParts: AsyncIterable<Buffer>): Promise<void> {
@@ -231,7 +231,7 @@ export class S3BlobStore implements BlobStore {
     const add = async (part: Buffer): Promise<void> => {
       const PartNumber = Parts.length + 1;
       if (PartNumber > PARTS_MAX)
-        throw new BlobStoreError(this.place, `${name} is larger than a blob can be here`);
+        throw new BlobStoreError(this.location, `${name} is larger than a blob can be here`);
       const { ETag } = await this.bucket.send(
         new UploadPartCommand({ ...upload, PartNumber, ...bodyOf(part) }),
       );

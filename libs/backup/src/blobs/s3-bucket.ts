@@ -18,7 +18,7 @@ import { BlobStoreError } from "./errors";
 import { ProxyChoosingHandler } from "./s3-connections";
 import { OPEN_BUCKETS } from "./s3-expiries";
 import { S3Keys } from "./s3-keys";
-import { s3Place, type KeyProvider, type S3Place } from "./s3-place";
+import { resolveS3Config, type KeyProvider, type S3Config } from "./s3-place";
 import { S3Troubles, type RequestTrouble } from "./s3-troubles";
 
 export interface S3Limits {
@@ -78,7 +78,7 @@ export interface S3BucketLocation extends Omit<BlobStoreLocation, "open"> {
 /** Sends requests for the objects below one prefix of a bucket, on S3 or a compatible server. */
 export class S3Bucket implements AsyncDisposable {
   /** The location for messages, without credentials. */
-  readonly place: string;
+  readonly location: string;
   readonly #bucket: string;
   readonly #prefix: string;
   readonly #keys: S3Keys;
@@ -88,12 +88,12 @@ export class S3Bucket implements AsyncDisposable {
   readonly #closed = new AbortController();
 
   private constructor(
-    config: S3Place,
+    config: S3Config,
     private readonly limits: S3Limits,
     /** Shared by all buckets of one address, so that retry reasons can be read while a bucket is still being opened. */
     readonly troubles: S3Troubles,
   ) {
-    this.place = describeLocation(config);
+    this.location = describeLocation(config);
     this.#bucket = config.bucket;
     this.#prefix = config.prefix;
     this.#keys = new S3Keys(config);
@@ -107,13 +107,13 @@ export class S3Bucket implements AsyncDisposable {
     limits: Partial<S3Limits> = {},
     warn: (text: string) => void = () => undefined,
   ): Promise<S3BucketLocation> {
-    const config = await s3Place(address, warn);
+    const config = await resolveS3Config(address, warn);
     const escaped = { ...config, prefix: config.escapedPrefix };
     const retryTracker = new S3Troubles();
-    const opener = (target: S3Place) => (): Promise<S3Bucket> =>
+    const opener = (target: S3Config) => (): Promise<S3Bucket> =>
       S3Bucket.#openAt(target, { ...LIMITS, ...limits }, retryTracker);
     return {
-      place: describeLocation(config),
+      location: describeLocation(config),
       address: formatAddress(config),
       get trouble() {
         return retryTracker.last;
@@ -125,7 +125,7 @@ export class S3Bucket implements AsyncDisposable {
 
   /** Opens the bucket, and switches once to its real region if S3 reports another one. The SDK would follow that redirect again for every request. */
   static async #openAt(
-    config: S3Place,
+    config: S3Config,
     limits: S3Limits,
     retryTracker: S3Troubles,
     maySwitchRegion = true,
@@ -138,13 +138,13 @@ export class S3Bucket implements AsyncDisposable {
     } catch (error) {
       await bucket[Symbol.asyncDispose]();
       const advice = connectionHint(config);
-      if (hasCode(error, NOT_FOUND_CODES)) throw new BlobStoreError(bucket.place, `there is no such bucket${advice}`);
+      if (hasCode(error, NOT_FOUND_CODES)) throw new BlobStoreError(bucket.location, `there is no such bucket${advice}`);
       const failure = (error as Error).cause as Failure;
       const region = failure.$response?.headers["x-amz-bucket-region"];
       if (maySwitchRegion && region && region !== config.region)
         return await S3Bucket.#openAt({ ...config, region }, limits, retryTracker, false);
       if (advice === "") throw error;
-      throw new BlobStoreError(bucket.place, `${describeFailure(failure, limits.idleMs)}${advice}`, failure);
+      throw new BlobStoreError(bucket.location, `${describeFailure(failure, limits.idleMs)}${advice}`, failure);
     }
   }
 
@@ -257,7 +257,7 @@ export class S3Bucket implements AsyncDisposable {
       await pauseUnlessAborted(longest * (0.5 + Math.random() / 2), until);
       if (!until.aborted) return;
     }
-    throw new BlobStoreError(this.place, reason, failure);
+    throw new BlobStoreError(this.location, reason, failure);
   }
 
   /** Describes why {@link send} failed, without the bucket's location. */
@@ -290,12 +290,12 @@ function mayBeSlow(command: unknown): boolean {
   return command instanceof CompleteMultipartUploadCommand;
 }
 
-function describeLocation({ bucket, prefix, endpoint }: S3Place): string {
+function describeLocation({ bucket, prefix, endpoint }: S3Config): string {
   return `s3://${bucket}/${prefix} at ${endpoint === undefined ? "s3.amazonaws.com" : new URL(endpoint).hostname}`;
 }
 
 /** Returns a hint about the proxy and the endpoint's path, if requests use them. The location in an error message shows neither, but either may be the cause. */
-function connectionHint({ endpoint, region, connections }: S3Place): string {
+function connectionHint({ endpoint, region, connections }: S3Config): string {
   const url = endpoint ?? `https://s3.${region}.amazonaws.com`;
   if (!URL.canParse(url)) return "";
   const { pathname } = new URL(url);
@@ -311,7 +311,7 @@ function formatAddress({
   escapedPrefix,
   endpoint = "https://s3.amazonaws.com",
   region,
-}: S3Place): string {
+}: S3Config): string {
   // Colons and slashes need no escape in a query, and messages show this address.
   const query = new URLSearchParams({ endpoint, region }).toString().replace(/%3A|%2F/g, decodeURIComponent);
   return `s3://${bucket}/${escapedPrefix}?${query}`;
@@ -335,18 +335,18 @@ class Clients {
   readonly #byProvider = new WeakMap<KeyProvider, S3Client>();
 
   constructor(
-    private readonly place: S3Place,
+    private readonly config: S3Config,
     private readonly idleMs: number,
     private readonly connectMs: number,
   ) {
-    this.#first = createClient(place, idleMs, connectMs);
-    this.#byProvider.set(place.credentials, this.#first);
+    this.#first = createClient(config, idleMs, connectMs);
+    this.#byProvider.set(config.credentials, this.#first);
   }
 
   with(credentials: KeyProvider): S3Client {
     const client =
       this.#byProvider.get(credentials) ??
-      createClient({ ...this.place, credentials }, this.idleMs, this.connectMs, this.#first);
+      createClient({ ...this.config, credentials }, this.idleMs, this.connectMs, this.#first);
     this.#byProvider.set(credentials, client);
     return client;
   }
@@ -357,7 +357,7 @@ class Clients {
 }
 
 function createClient(
-  { endpoint, region, credentials, connections }: S3Place,
+  { endpoint, region, credentials, connections }: S3Config,
   idleMs: number,
   connectMs: number,
   sharesWith?: S3Client,

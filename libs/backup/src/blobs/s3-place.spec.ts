@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { useAwsEnvironment } from "../../testing/aws-environment";
 import { BlobStoreError } from "./errors";
 import { locateBlobStore, openBlobStore } from "./open-blob-store";
-import { s3Place, type S3Place } from "./s3-place";
+import { resolveS3Config, type S3Config } from "./s3-place";
 
 const home = mkdtempSync(join(tmpdir(), "quorate-aws-"));
 const [credentialsFile, tokenFile] = [join(home, "credentials"), join(home, "token")];
@@ -28,12 +28,12 @@ const KEYS = { AWS_ACCESS_KEY_ID: "k", AWS_SECRET_ACCESS_KEY: "ks" };
 
 type Environment = Readonly<Record<string, string>>;
 
-function placeOf(environment: Environment, address = "s3://b"): Promise<S3Place> {
+function placeOf(environment: Environment, address = "s3://b"): Promise<S3Config> {
   useAwsEnvironment(environment);
-  return s3Place(new URL(address));
+  return resolveS3Config(new URL(address));
 }
 
-async function credentialsOf(environment: Environment): ReturnType<S3Place["credentials"]> {
+async function credentialsOf(environment: Environment): ReturnType<S3Config["credentials"]> {
   return await (await placeOf(environment)).credentials();
 }
 
@@ -79,7 +79,7 @@ describe("the settings of the AWS tools", () => {
     useAwsEnvironment({});
     delete process.env["AWS_EC2_METADATA_DISABLED"];
     Object.assign(process.env, environment);
-    await s3Place(new URL("s3://b"));
+    await resolveS3Config(new URL("s3://b"));
     expect(process.env["AWS_EC2_METADATA_DISABLED"]).toBe(disabled);
   });
 

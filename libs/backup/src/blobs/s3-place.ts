@@ -31,7 +31,7 @@ export interface KeySource {
 }
 
 /** The resolved settings for one prefix of a bucket. */
-export interface S3Place extends KeySource {
+export interface S3Config extends KeySource {
   readonly bucket: string;
   /** A prefix for all names, with a slash at the end; empty: none. */
   readonly prefix: string;
@@ -53,7 +53,7 @@ const EXCHANGE_LIMITS = { connectionTimeout: 5000, requestTimeout: 15_000, throw
  *
  * @throws {BlobStoreError}
  */
-export async function s3Place(url: URL, warn: (text: string) => void = () => undefined): Promise<S3Place> {
+export async function resolveS3Config(url: URL, warn: (text: string) => void = () => undefined): Promise<S3Config> {
   const { env } = process;
   const displayUrl = `s3://${url.host}${url.pathname}`;
   const problem = s3AddressProblem(url);

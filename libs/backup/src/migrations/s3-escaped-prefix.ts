@@ -1,5 +1,5 @@
 interface Location<Bucket> {
-  readonly place: string;
+  readonly location: string;
   open(): Promise<Bucket>;
   readonly openEscaped: (() => Promise<Bucket>) | undefined;
 }
@@ -10,12 +10,12 @@ interface Location<Bucket> {
  *
  * @throws {BlobStoreError}
  */
-export async function openWhereBackupsAre<Bucket extends { readonly place: string }>(
+export async function openWhereBackupsAre<Bucket extends { readonly location: string }>(
   unopened: Location<Bucket>,
   hasObjects: (open: () => Promise<Bucket>) => Promise<boolean>,
   warn?: (text: string) => void,
 ): Promise<Bucket> {
-  const { place, openEscaped } = unopened;
+  const { location: place, openEscaped } = unopened;
   if (openEscaped === undefined || !(await hasObjects(openEscaped))) return await unopened.open();
   if (await hasObjects(() => unopened.open())) {
     warn?.(
@@ -25,7 +25,7 @@ export async function openWhereBackupsAre<Bucket extends { readonly place: strin
   }
   const escaped = await openEscaped();
   warn?.(
-    `${escaped.place} is used in place of ${place}, because it has the objects. Move them to end this warning`,
+    `${escaped.location} is used in place of ${place}, because it has the objects. Move them to end this warning`,
   );
   return escaped;
 }

@@ -15,7 +15,7 @@ import type { ClientSpan } from "./client-spans";
 import { traceIdOf } from "./traces";
 import { attempt, failed, type AttemptRequest } from "./transport-failure";
 import type { WriteStamper } from "./write-stamper";
-import type { WritePlace } from "./write-order";
+import type { OrderedWrite } from "./write-order";
 
 /** The most encoded bytes in one batch. A larger call is sent alone, and the transport splits it. */
 const BATCH_BYTES_MAX = 512 * 1024;
@@ -30,7 +30,7 @@ export interface QueuedCall {
   readonly headers: Headers | undefined;
   readonly trace?: Pick<ClientSpan, "traceparent"> | undefined;
   /** The call's position in the order of writes to its keys. Set only for writes. */
-  readonly place?: WritePlace | undefined;
+  readonly orderedWrite?: OrderedWrite | undefined;
 }
 
 /** The most bytes of framing that a batch adds to each request. */
@@ -59,13 +59,13 @@ export class CallBatcher {
   add(queued: QueuedCall): void {
     this.#queue.push(queued);
     if (this.#queue.length === 1) this.scheduler.post(this.#flush);
-    queued.place?.queued();
+    queued.orderedWrite?.queued();
   }
 
   readonly #flush = (): void => {
     const queue = this.#queue;
     this.#queue = [];
-    for (const { place } of queue) place?.dequeued();
+    for (const { orderedWrite: place } of queue) place?.dequeued();
     for (const group of Map.groupBy(queue, ({ waitsFor }) => waitsFor).values()) this.#sendAll(group);
   };
 
@@ -86,7 +86,7 @@ export class CallBatcher {
         batch = [];
         bytes = 0;
       }
-      if (queued.place?.joinMessage(batch) === false) {
+      if (queued.orderedWrite?.joinMessage(batch) === false) {
         queued.call.holdBack();
         continue;
       }
@@ -109,7 +109,7 @@ export class CallBatcher {
     const timeoutMs = batch.reduce((longest, { call }) => Math.max(longest, call.remainingMs), 0);
     const session = this.login?.session ?? ANONYMOUS;
     const isWrite = batch.some(({ call }) => call.writes);
-    const sequenceHeader = isWrite ? this.stamper.stamp(batch.some(({ place }) => place?.hasEarlier)) : undefined;
+    const sequenceHeader = isWrite ? this.stamper.stamp(batch.some(({ orderedWrite: place }) => place?.hasEarlier)) : undefined;
     for (const { call } of batch) call.markSent(session, sequenceHeader);
     const headers = headersOf(session, batch[0]!.headers, sharedTraceparent);
     const message: AttemptRequest = { subject: this.subject, payload, timeoutMs, headers, isWrite, stamp: sequenceHeader };
@@ -125,7 +125,7 @@ export class CallBatcher {
     const last = responses.findLast((response) => response.ok);
     if (last !== undefined) this.onResponse(last.bytes);
     for (let index = batch.length - 1; index > 0; index -= 1) {
-      const { place } = batch[index]!;
+      const { orderedWrite: place } = batch[index]!;
       if (place?.hasEarlier === true && (place.isOvertaken || mayHaveHadEffect(responses[index])))
         place.overtakeEarlier();
     }

@@ -21,7 +21,7 @@ import type { ClientSpan, ClientSpans } from "./client-spans";
 import { quietly } from "./traces";
 import { attempt, failed, type AttemptRequest } from "./transport-failure";
 import { WriteStamper } from "./write-stamper";
-import { WRITE_PLACE, WriteOrder, type OrderOptions, type WritePlace, type WrittenKeys } from "./write-order";
+import { ORDERED_WRITE, WriteOrder, type OrderOptions, type OrderedWrite, type WrittenKeys } from "./write-order";
 
 export interface CallSenderOptions {
   readonly subjects: PublicSubjects;
@@ -61,7 +61,7 @@ export interface Call<T> extends Pick<PendingCallOptions<T>, "writes" | "decode"
 /** The size of a request, and the function that sends it once the call may proceed. */
 interface Transmission {
   readonly bytes: number;
-  readonly transmit: (call: PendingCall<unknown>, orderedWrite: WritePlace | undefined) => void;
+  readonly transmit: (call: PendingCall<unknown>, orderedWrite: OrderedWrite | undefined) => void;
 }
 
 const WAITED_FOR_EARLIER_WRITE = "it has waited for an earlier write of the same key";
@@ -101,10 +101,10 @@ export class CallSender {
     options: Options & OrderOptions,
     write: (options: Options & OrderOptions) => Promise<T>,
   ): Promise<T> {
-    if (options[WRITE_PLACE] !== undefined) return write(options);
+    if (options[ORDERED_WRITE] !== undefined) return write(options);
     const orderedWrite = this.#writeOrder.enter([keys]);
     try {
-      return await write({ ...options, [WRITE_PLACE]: orderedWrite });
+      return await write({ ...options, [ORDERED_WRITE]: orderedWrite });
     } finally {
       orderedWrite.end();
     }
@@ -123,7 +123,7 @@ export class CallSender {
     return this.#startInSpan(trace, call, options, {
       bytes: request.bytes.length,
       transmit: (pending, orderedWrite) =>
-        this.#batcher.add({ call: pending, request, waitsFor, headers, trace, place: orderedWrite }),
+        this.#batcher.add({ call: pending, request, waitsFor, headers, trace, orderedWrite }),
     });
   }
 
@@ -201,9 +201,9 @@ export class CallSender {
     }
     this.#pendingCount += 1;
     const ownOrderedWrite =
-      options[WRITE_PLACE] === undefined ? this.#enterWriteOrder(kind, lostAfterMs !== undefined) : undefined;
+      options[ORDERED_WRITE] === undefined ? this.#enterWriteOrder(kind, lostAfterMs !== undefined) : undefined;
     // A step of a multi-step write may be a read, which needs no position in the write order.
-    const orderedWrite = writes ? (options[WRITE_PLACE] ?? ownOrderedWrite) : undefined;
+    const orderedWrite = writes ? (options[ORDERED_WRITE] ?? ownOrderedWrite) : undefined;
     const finished = (): void => {
       this.#pendingCount -= 1;
       ownOrderedWrite?.end();
@@ -266,7 +266,7 @@ export class CallSender {
   }
 
   /** Enters a call into the write order. Later writes don't wait for an internal step of a recipe or transaction: its conditions protect it, and commits on a hot key must overlap. */
-  #enterWriteOrder({ written }: Call<unknown>, isStep: boolean): WritePlace | undefined {
+  #enterWriteOrder({ written }: Call<unknown>, isStep: boolean): OrderedWrite | undefined {
     if (written === undefined || (isStep && this.#writeOrder.isEmpty)) return undefined;
     return this.#writeOrder.enter(written(), !isStep);
   }

@@ -14,10 +14,10 @@ export interface WrittenKeys {
 }
 
 /** The internal option that passes an `OrderedWrite` on to the steps of its write. It is a symbol, so that applications can't set it. */
-export const WRITE_PLACE = Symbol("writePlace");
+export const ORDERED_WRITE = Symbol("writePlace");
 
 export interface OrderOptions {
-  readonly [WRITE_PLACE]?: WritePlace | undefined;
+  readonly [ORDERED_WRITE]?: OrderedWrite | undefined;
 }
 
 const EVERY_KEY: readonly WrittenKeys[] = [{ key: everyKey().start, rangeEnd: everyKey().end! }];
@@ -28,7 +28,7 @@ const RANGE_WRITES_MAX = 64;
 const FINISHED_WRITES_MAX = 1024;
 
 /** A pending write, linked to the earlier and later writes of the same keys. */
-export class WritePlace {
+export class OrderedWrite {
   /** False if the write may be sent again after an ordinary response. Later writes must then wait until it has finished. */
   mayShareMessage = true;
   /** True if a later write of the same keys has or may have taken effect. This write must then not be sent again. */
@@ -36,8 +36,8 @@ export class WritePlace {
   /** The message in which it was last sent. */
   #message: object | undefined;
   /** The unfinished writes that directly precede this one. */
-  #predecessors: Set<WritePlace> | undefined;
-  #successors: WritePlace[] | undefined;
+  #predecessors: Set<OrderedWrite> | undefined;
+  #successors: OrderedWrite[] | undefined;
   /** True while the write is queued for the batch of this event loop turn. */
   #isQueued = false;
   /** The number of predecessors that are not queued for the same batch. The write can't be sent until it is 0. */
@@ -48,14 +48,14 @@ export class WritePlace {
   /** @param onDone Called when this write and all earlier writes of its keys have finished. From then on `keys` is empty. */
   constructor(
     public written: readonly WrittenKeys[],
-    private readonly onDone: (write: WritePlace) => void,
+    private readonly onDone: (write: OrderedWrite) => void,
   ) {}
 
   get hasEarlier(): boolean {
     return this.#predecessors !== undefined && this.#predecessors.size > 0;
   }
 
-  follow(earlier: WritePlace): void {
+  follow(earlier: OrderedWrite): void {
     if (earlier === this || this.#predecessors?.has(earlier) === true) return;
     (this.#predecessors ??= new Set()).add(earlier);
     (earlier.#successors ??= []).push(this);
@@ -129,19 +129,19 @@ export class WritePlace {
   }
 
   /** The work list of writes to advance. Each may wake the next, and thousands of nested calls would overflow the stack. */
-  static #wakeQueue: WritePlace[] | undefined;
+  static #wakeQueue: OrderedWrite[] | undefined;
 
   #wakeSuccessors(): void {
     if (this.#successors === undefined) return;
-    if (WritePlace.#wakeQueue !== undefined) {
-      for (const later of this.#successors) WritePlace.#wakeQueue.push(later);
+    if (OrderedWrite.#wakeQueue !== undefined) {
+      for (const later of this.#successors) OrderedWrite.#wakeQueue.push(later);
       return;
     }
-    WritePlace.#wakeQueue = [...this.#successors];
+    OrderedWrite.#wakeQueue = [...this.#successors];
     try {
-      for (const write of WritePlace.#wakeQueue) write.#advance();
+      for (const write of OrderedWrite.#wakeQueue) write.#advance();
     } finally {
-      WritePlace.#wakeQueue = undefined;
+      OrderedWrite.#wakeQueue = undefined;
     }
   }
 }
@@ -149,10 +149,10 @@ export class WritePlace {
 /** The pending writes of one client. */
 export class WriteOrder {
   /** The last pending write of each key, by the key's hash: strings as map keys would slow a put by 5 %. A hash collision only causes a needless wait. */
-  readonly #lastWriteByKeyHash = new Map<number, WritePlace>();
-  readonly #rangeWrites = new Set<WritePlace>();
+  readonly #lastWriteByKeyHash = new Map<number, OrderedWrite>();
+  readonly #rangeWrites = new Set<OrderedWrite>();
   /** All writes that later ones may wait for. Finished ones are pruned from time to time. */
-  #writes: WritePlace[] = [];
+  #writes: OrderedWrite[] = [];
   #pruneThreshold = FINISHED_WRITES_MAX;
 
   get isEmpty(): boolean {
@@ -164,10 +164,10 @@ export class WriteOrder {
    *
    * @param blocksLaterWrites False if later writes don't wait for this one.
    */
-  enter(writtenKeys: readonly WrittenKeys[], blocksLaterWrites = true): WritePlace {
+  enter(writtenKeys: readonly WrittenKeys[], blocksLaterWrites = true): OrderedWrite {
     const hasRange = writtenKeys.some(isRange);
     const replacesAll = blocksLaterWrites && hasRange && this.#rangeWrites.size >= RANGE_WRITES_MAX;
-    const write = new WritePlace(replacesAll ? EVERY_KEY : writtenKeys, this.#forget);
+    const write = new OrderedWrite(replacesAll ? EVERY_KEY : writtenKeys, this.#forget);
     if (hasRange || this.#rangeWrites.size > 0)
       for (const earlier of hasRange ? this.#writes : this.#rangeWrites)
         if (keysOverlap(earlier.written, write.written)) write.follow(earlier);
@@ -186,14 +186,14 @@ export class WriteOrder {
     return write;
   }
 
-  #add(write: WritePlace, hasRange: boolean): void {
+  #add(write: OrderedWrite, hasRange: boolean): void {
     if (hasRange) this.#rangeWrites.add(write);
     if (this.#writes.push(write) <= this.#pruneThreshold) return;
     this.#writes = this.#writes.filter(({ written }) => written.length > 0);
     this.#pruneThreshold = 2 * this.#writes.length + FINISHED_WRITES_MAX;
   }
 
-  readonly #forget = (write: WritePlace): void => {
+  readonly #forget = (write: OrderedWrite): void => {
     for (const keys of write.written) {
       if (isRange(keys)) this.#rangeWrites.delete(write);
       else {

@@ -3,7 +3,7 @@ import { textOf } from "@quorate/base";
 import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
 import { KeyConflictError } from "../errors";
 import type { CallOptions } from "../calls/pending-call";
-import { WRITE_PLACE, type OrderOptions } from "../calls/write-order";
+import { ORDERED_WRITE, type OrderOptions } from "../calls/write-order";
 import type { DeleteResult, OperationResult, PutResult, TransactionResult } from "../values/results";
 import { refuseLeaseBesideTtl, type ExpiringLeases, type TimeToLiveOptions } from "./expiring-leases";
 import { checkGuard, GuardError } from "./guard";
@@ -72,7 +72,7 @@ export async function putIf(
     return (await put({ ignoreLease: conditions.revision > 0 && keepTtl !== false }, undefined))!;
   if (keepTtl !== true) return (await putWithRequestedLease())!;
   // Try the two cases in separate transactions, because one with both branches would carry the value twice. Another client may attach a lease in between, hence the loop.
-  options[WRITE_PLACE]!.mayShareMessage = false;
+  options[ORDERED_WRITE]!.mayShareMessage = false;
   for (;;) {
     const result = (await put({ ignoreLease: true }, true)) ?? (await putWithRequestedLease(false));
     if (result !== undefined) return result;

@@ -17,7 +17,7 @@ interface KeyWaiter {
 
 /** The calls that wait for one key, in order. */
 interface KeyQueue {
-  readonly places: Set<KeyWaiter>;
+  readonly waiters: Set<KeyWaiter>;
   /** The time of the last write. */
   movedAt: number;
   /** The pipelining window: how many commits may be in flight behind the first. Each success adds one, so failures never waste more work than was useful. */
@@ -50,13 +50,13 @@ export class KeyTurns {
   sentBefore(waiter: KeyWaiter, key: string): SentWrite | undefined {
     const queue = this.#queues.get(key);
     const next = queue && nextWaiter(queue);
-    return next?.place === waiter && waiter.mayFollow ? next.behind : undefined;
+    return next?.waiter === waiter && waiter.mayFollow ? next.behind : undefined;
   }
 
   /** Wakes the next waiter of a key's queue, if it may proceed. */
   advance(key: string): void {
     const queue = this.#queues.get(key);
-    const { place: waiter, behind } = (queue && nextWaiter(queue)) ?? {};
+    const { waiter, behind } = (queue && nextWaiter(queue)) ?? {};
     if (waiter === undefined) return;
     if (behind === undefined ? this.isFirst(waiter) : waiter.isReader && waiter.mayFollow) waiter.wake();
   }
@@ -87,13 +87,13 @@ export class KeyTurns {
   }
 
   join(waiter: KeyWaiter, key: string): void {
-    if (!this.#queues.has(key)) this.#queues.set(key, { places: new Set(), movedAt: -Infinity, window: 0 });
-    this.#queues.get(key)!.places.add(waiter);
+    if (!this.#queues.has(key)) this.#queues.set(key, { waiters: new Set(), movedAt: -Infinity, window: 0 });
+    this.#queues.get(key)!.waiters.add(waiter);
     waiter.keys.add(key);
   }
 
   leave(waiter: KeyWaiter, key: string): void {
-    const { places: waiters } = this.#queues.get(key)!;
+    const { waiters } = this.#queues.get(key)!;
     waiter.keys.delete(key);
     waiters.delete(waiter);
     if (waiters.size === 0) this.#queues.delete(key);
@@ -102,7 +102,7 @@ export class KeyTurns {
 
   /** Releases all calls that only wait to read a key. Otherwise readers would stay queued long after the last write. */
   dismissReaders(key: string): void {
-    for (const waiter of [...(this.#queues.get(key)?.places ?? [])].reverse()) {
+    for (const waiter of [...(this.#queues.get(key)?.waiters ?? [])].reverse()) {
       if (!waiter.isReader) continue;
       this.leave(waiter, key);
       waiter.wake();
@@ -248,13 +248,13 @@ export class Turn implements Disposable {
 
 /** Returns the first waiter whose commit isn't in flight, with the write just before it. Returns `undefined` if the pipelining window is full. */
 function nextWaiter({
-  places: waiters,
+  waiters,
   window,
-}: KeyQueue): { readonly place: KeyWaiter; readonly behind: SentWrite | undefined } | undefined {
+}: KeyQueue): { readonly waiter: KeyWaiter; readonly behind: SentWrite | undefined } | undefined {
   let behind: SentWrite | undefined;
   let count = 0;
   for (const waiter of waiters) {
-    if (waiter.sent === undefined) return { place: waiter, behind };
+    if (waiter.sent === undefined) return { waiter, behind };
     behind = waiter.sent;
     count = count + 1;
     if (count > window) break;
@@ -263,5 +263,5 @@ function nextWaiter({
 }
 
 function firstWaiter(queue: KeyQueue | undefined): KeyWaiter | undefined {
-  return queue?.places.values().next().value;
+  return queue?.waiters.values().next().value;
 }

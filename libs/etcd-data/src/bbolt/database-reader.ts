@@ -64,7 +64,7 @@ type Root =
 
 /** A map of keys to values. Buckets may contain other buckets. */
 export class BucketReader {
-  constructor(private readonly place: Root) {}
+  constructor(private readonly treeRoot: Root) {}
 
   /**
    * The rows from the key `from` on, ordered by key. Their bytes are views into a page that was read for them.
@@ -97,7 +97,7 @@ export class BucketReader {
   bucket(name: Uint8Array): BucketReader | undefined {
     for (const { key, value, flags } of this.#elements()) {
       if ((flags & BUCKET_FLAG) === 0 || !equalBytes(key, name)) continue;
-      return openBucket(this.place.pages, value);
+      return openBucket(this.treeRoot.pages, value);
     }
     return undefined;
   }
@@ -117,7 +117,7 @@ export class BucketReader {
   }
 
   *#leaves(from: Uint8Array | undefined): Generator<Page> {
-    const { pages } = this.place;
+    const { pages } = this.treeRoot;
     // Visiting more pages than the file has means that some are visited twice.
     let pagesLeft = pages.count;
     const path = this.#pathTo((page) => (from === undefined ? 0 : findChildIndex(page, from)));
@@ -137,12 +137,12 @@ export class BucketReader {
 
   /** Returns the pages from the root to a leaf, each with the number of its next child. */
   #pathTo(chooseChild: (branch: Page) => number): { readonly page: Page; next: number }[] {
-    if ("inline" in this.place) {
-      if (this.place.inline.kind !== "leaf")
+    if ("inline" in this.treeRoot) {
+      if (this.treeRoot.inline.kind !== "leaf")
         throw new CorruptDatabaseError("an inline bucket", "it is not a leaf page");
-      return [{ page: this.place.inline, next: 0 }];
+      return [{ page: this.treeRoot.inline, next: 0 }];
     }
-    const { pages, root } = this.place;
+    const { pages, root } = this.treeRoot;
     const path = [{ page: pages.read(root), next: 0 }];
     for (let node = path[0]!; node.page.kind === "branch"; node = path.at(-1)!) {
       if (node.page.count === 0 || path.length === DEPTH_MAX) throw notATreeError();

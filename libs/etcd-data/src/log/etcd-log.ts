@@ -29,11 +29,11 @@ export interface LoggedEntry extends EtcdEntryId {
     | { readonly kind: "other"; readonly request: Exclude<LoggedRequest, { readonly data: Uint8Array }> }
     | { readonly kind: "attributes"; readonly data: Uint8Array }
     /** A change of keys, leases, alarms, users or roles. Only its location is stored, because all changes together may not fit into memory. `EtcdLog.changes` reads it again. */
-    | { readonly kind: "change"; readonly place: EntryPlace };
+    | { readonly kind: "change"; readonly location: EntryLocation };
 }
 
 /** Where an entry's request is stored in the WAL files. */
-export interface EntryPlace {
+export interface EntryLocation {
   /** The index of the file in the sorted list of WAL files. */
   readonly file: number;
   readonly offset: number;
@@ -171,7 +171,7 @@ export class EtcdLog {
     for (let bytes = 0, entriesLeft = margin.entries; bytes < margin.bytes && entriesLeft > 0; entriesLeft -= 1) {
       const previous = this.#entryAt(entry.index - 1);
       if (previous === undefined) break;
-      if (entry.content.kind === "change") bytes += entry.content.place.length;
+      if (entry.content.kind === "change") bytes += entry.content.location.length;
       entry = previous;
     }
     return {
@@ -201,7 +201,7 @@ export class EtcdLog {
         yield { term, index, data: EMPTY_BYTES };
         continue;
       }
-      const { file, offset, length } = content.place;
+      const { file, offset, length } = content.location;
       if (openFile?.file !== file) {
         const { frame: start } = this.#entryAt(index)!;
         openFile = { file, start, bytes: this.files[file]!.read(start) };
@@ -331,5 +331,5 @@ function decodeContent(entry: EtcdEntry, record: LogRecord, file: number): Logge
   if (request.kind === "member-attributes") return { kind: "attributes", data: copyOf(request.data) };
   if (!("data" in request)) return { kind: "other", request };
   const offset = record.offset + (data.byteOffset - record.data.byteOffset);
-  return { kind: "change", place: { file, offset, length: data.length } };
+  return { kind: "change", location: { file, offset, length: data.length } };
 }

@@ -15,7 +15,7 @@
  * A clone doesn't stop when it finds its original. It may be the cluster that people use, after a move by copying.
  */
 import type { Facts, RunningMember } from "../facts";
-import { lastListenedUrls, type Observations, type Place } from "../observations";
+import { lastListenedUrls, type Observations, type AddressAnnouncement } from "../observations";
 import { vacatedUrls, withAddresses, type Identity, type MemberRecord, type Vacated } from "../record";
 
 /** The most vacated addresses that a member remembers. A member with a new address at each start keeps its first ones, which the member list is most likely to have. */
@@ -49,7 +49,7 @@ export function stillVacated(
   { peers, selfUrls }: Pick<Observations, "peers" | "selfUrls">,
 ): Vacated[] {
   const self = { sender: memberId, peerUrls: flags.peerUrls, vacated: record.addresses.vacated };
-  const announcements = [self, ...peers.places];
+  const announcements = [self, ...peers.announcements];
   // A member that only advertises another name for its machine still answers under the former one.
   const inUse = [...announcements.flatMap(({ peerUrls = [] }) => peerUrls), ...selfUrls];
   const isListCurrent =
@@ -66,7 +66,7 @@ export function stillVacated(
 }
 
 /** Merges the vacated addresses that several members report. If a moved member is itself among the senders, only its own report counts for its moves. */
-export function mergeVacated(announcements: readonly Place[]): Vacated[] {
+export function mergeVacated(announcements: readonly AddressAnnouncement[]): Vacated[] {
   const reported = announcements.flatMap(({ sender, vacated = [] }) =>
     vacated.filter(({ memberId }) => memberId === sender || !announcements.some((other) => other.sender === memberId)),
   );

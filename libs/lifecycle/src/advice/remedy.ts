@@ -2,13 +2,13 @@
 import type { OtherCluster, RestoredSide } from "../facts";
 
 /** A member, and its `--data-dir` if that is known. */
-export interface MemberPlace {
+export interface MemberLocation {
   readonly name: string;
   readonly dataDir?: string | undefined;
 }
 
 /** Returns what an operator can do about another cluster. */
-export function remedyFor({ twin, split, restorePoints }: OtherCluster, location?: MemberPlace): Remedy {
+export function remedyFor({ twin, split, restorePoints }: OtherCluster, location?: MemberLocation): Remedy {
   if (restorePoints !== undefined) return { kind: "choose-restore" };
   if (split !== undefined)
     return split === "cancelling" ? { kind: "await-cancel" } : { kind: "keep-side", at: location };
@@ -63,12 +63,12 @@ export type Remedy =
       /** The unresponsive voters. Missing if this member has no data, or if nobody could name them. */
       readonly silent?: readonly string[] | undefined;
       /** The most up-to-date member that responds, on whose machine the recovery should run. */
-      readonly at?: MemberPlace | undefined;
+      readonly at?: MemberLocation | undefined;
       /** The site to fail over to. Set if standbys respond. */
       readonly standbySite?: string | undefined;
     }
   /** Choose one side of a split brain after a recovery. `at` is a member of the side that reports it. */
-  | { readonly kind: "keep-side"; readonly at?: MemberPlace | undefined }
+  | { readonly kind: "keep-side"; readonly at?: MemberLocation | undefined }
   | { readonly kind: "await-cancel" }
   /** Start these initial members, for which the empty ones wait. `mayLeaveOut` is true if this service has the flag `--initial-cluster-without`. */
   | { readonly kind: "start-founders"; readonly members: readonly string[]; readonly mayLeaveOut: boolean }

@@ -3,4 +3,4 @@ export { askLeader, hasLeftFormerId, joinUnderNewId, needsNewId, requestedRoleOf
 export { firstRun } from "./first-run";
 export * from "./late-founder";
 export { joinAsAdded, reportForAwaitedVoter } from "./listed-member";
-export { takeRestoredPlace } from "./restored-cluster";
+export { joinRestoredCluster } from "./restored-cluster";

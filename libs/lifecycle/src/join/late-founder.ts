@@ -2,7 +2,7 @@ import type { Facts, FoundCopy } from "../facts";
 import { wait, type Step } from "../step";
 import { firstRun } from "./first-run";
 import { askForMembers, findOwnId, hasOwnUrls, hasRun, healOrRefuse } from "./listed-member";
-import { takeRestoredPlace } from "./restored-cluster";
+import { joinRestoredCluster } from "./restored-cluster";
 
 /** The evidence that the cluster has run without this initial member's current data directory. */
 export interface ClusterHasRun {
@@ -17,7 +17,7 @@ export interface ClusterHasRun {
 export function joinAsLateInitialMember(input: Facts, memberId: bigint, earlierRun: ClusterHasRun): Step {
   const { hasLostData, copies } = earlierRun;
   const step =
-    (hasLostData ? undefined : takeRestoredPlace(input, memberId)) ??
+    (hasLostData ? undefined : joinRestoredCluster(input, memberId)) ??
     (input.flags.isSeparateNode ? joinAsRaftNode : joinAsMember)(input, memberId, earlierRun);
   return step ?? wait({ kind: "cluster-has-run", hasLostData, copies });
 }

@@ -15,7 +15,7 @@ import { hasOwnUrls, newestOf } from "./listed-member";
  * @param ownId The id that the flags give this member, if they do.
  * @returns `undefined` if no restored cluster lists this member, or the leader notices have not been requested yet.
  */
-export function takeRestoredPlace(input: Facts, ownId: bigint | undefined): Step | undefined {
+export function joinRestoredCluster(input: Facts, ownId: bigint | undefined): Step | undefined {
   const { flags, heard: responses } = input;
   const { notices = [], reports, past: runHistory } = responses;
   // Of two clusters, only one with a leader gets members.

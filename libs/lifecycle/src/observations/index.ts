@@ -2,7 +2,7 @@
 export * from "./at-start";
 export { clusterIdIn, greeted, safeUrls } from "./greetings";
 export * from "./leaders";
-export { advertisedPeerUrls, listedUrls, type Peers, type Place } from "./peers";
+export { advertisedPeerUrls, listedUrls, type Peers, type AddressAnnouncement } from "./peers";
 export * from "./restores";
 export type { Stranger } from "./strangers";
 export type { Successor } from "./successors";

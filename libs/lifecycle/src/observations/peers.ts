@@ -13,11 +13,11 @@ export interface Peers {
   /** The recoveries that the peers have outlived: their cluster has taken writes since. */
   readonly outlived: readonly RecoveryId[];
   readonly rivals: readonly OtherCluster[];
-  readonly places: readonly Place[];
+  readonly announcements: readonly AddressAnnouncement[];
 }
 
 /** The peer URLs that a member announces, and the vacated addresses that it knows of. */
-export interface Place {
+export interface AddressAnnouncement {
   readonly sender: bigint;
   readonly peerUrls?: readonly string[] | undefined;
   readonly vacated?: readonly Vacated[] | undefined;
@@ -32,7 +32,7 @@ export function observePeers(input: RunningFacts): Peers {
     fencedBy: fenced && { clusterId: fenced.about, orderedAt: fenced.orderedAt },
     outlived: notices.flatMap(({ lineage }) => lineage?.outlived ?? []),
     rivals: notices.flatMap(({ rival }) => rival ?? []),
-    places: notices,
+    announcements: notices,
   };
 }
 

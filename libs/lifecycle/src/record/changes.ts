@@ -4,7 +4,7 @@ import type { Addresses } from "./addresses";
 import type { Identity } from "./identity";
 import { NONE, type MemberRecord } from "./member-record";
 import { admittedIdOf } from "./membership";
-import type { InPlaceOrder } from "./recovery";
+import type { RecoveryIntent } from "./recovery";
 import type { RetirementCause } from "./retirement";
 import type { OtherSide } from "./split-brain";
 
@@ -87,7 +87,7 @@ export function markRetired(record: MemberRecord, cause: RetirementCause, cluste
 }
 
 /** Returns the record with a recovery intent, which the next step carries out. If the intent is dropped, the member goes on as before. */
-export function markOrdered(record: MemberRecord, intent: InPlaceOrder): MemberRecord {
+export function markOrdered(record: MemberRecord, intent: RecoveryIntent): MemberRecord {
   const { recovery } = record;
   const next = recovery.state === "applying" ? recovery.next : recovery.state;
   return { ...record, recovery: { state: "applying", order: intent, next } };

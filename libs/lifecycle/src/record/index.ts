@@ -5,6 +5,6 @@ export * from "./check-record";
 export type * from "./identity";
 export * from "./member-record";
 export { admittedIdOf, hasAskedForId } from "./membership";
-export type { InPlaceOrder } from "./recovery";
+export type { RecoveryIntent } from "./recovery";
 export type { ExtraWrites, Retired, RetirementCause } from "./retirement";
 export type { OtherSide, Side } from "./split-brain";

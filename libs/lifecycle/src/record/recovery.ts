@@ -5,12 +5,12 @@ import type { StateMachine } from "./state-machine";
 export type Recovery =
   | { readonly state: "none" }
   /** The data are changing their cluster id. A start finishes that before anything else, and then goes to the state `next`. */
-  | { readonly state: "applying"; readonly order: InPlaceOrder; readonly next: "none" | "following" }
+  | { readonly state: "applying"; readonly order: RecoveryIntent; readonly next: "none" | "following" }
   /** The data belong to the new cluster, but its leader may not list this member. So the member must ask for admission under its id. */
   | { readonly state: "following" };
 
 /** A recovery intent: the stored instruction to continue a log under a new cluster id. See `recovery/in-place.ts`. */
-export interface InPlaceOrder {
+export interface RecoveryIntent {
   readonly lineage: Lineage;
   /** Whether this member is the *source*, the copy that the operator has chosen. The source writes the recovery into its log, and the others get that entry from it. */
   readonly isSource: boolean;

@@ -2,7 +2,7 @@
 import { ANY_MARK, withLossConfirmed } from "@quorate/lineage";
 import { hasVote, isStandby } from "@quorate/quorum";
 import { urlsAfterRecovery } from "../addresses";
-import type { InPlaceOrder } from "../record";
+import type { RecoveryIntent } from "../record";
 import { orderFor, type FoundData } from "../recovery";
 import type { Choice, KeepPlan, NewClusterPlan } from "./plans";
 
@@ -11,7 +11,7 @@ import type { Choice, KeepPlan, NewClusterPlan } from "./plans";
  *
  * @param confirmedAt The time of the operator's confirmation.
  */
-export function keepOrderFor({ lineage, otherSide }: KeepPlan, confirmedAt: number): InPlaceOrder {
+export function keepOrderFor({ lineage, otherSide }: KeepPlan, confirmedAt: number): RecoveryIntent {
   return { lineage: withLossConfirmed(lineage, otherSide, confirmedAt), isSource: false };
 }
 
@@ -21,7 +21,7 @@ export function keepOrderFor({ lineage, otherSide }: KeepPlan, confirmedAt: numb
  * @param clusterId The id of the new cluster.
  * @param confirmedAt The time of the operator's confirmation.
  */
-export function inPlaceOrderFor(plan: NewClusterPlan, clusterId: bigint, confirmedAt: number): InPlaceOrder {
+export function createInPlaceIntent(plan: NewClusterPlan, clusterId: bigint, confirmedAt: number): RecoveryIntent {
   const { chosen, revision, otherSide } = plan;
   const intent = orderFor({
     clusterId,

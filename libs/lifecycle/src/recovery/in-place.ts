@@ -17,13 +17,13 @@
  */
 import { ancestorIn, ancestorsOf, compareLogEnds, type Fork, type Lineage } from "@quorate/lineage";
 import type { QueryResponses, DiskState } from "../facts";
-import { NONE, retirementIn, withAddresses, type InPlaceOrder, type MemberRecord } from "../record";
+import { NONE, retirementIn, withAddresses, type RecoveryIntent, type MemberRecord } from "../record";
 
 /** How long the intent of a failover stays valid. A source that has not begun by then drops it, because the operator has probably taken another course. */
 export const FAILOVER_ORDER_MS = 60_000;
 
 /** The recovery or failover that the operator has confirmed. */
-export interface RecoveryRequest extends Pick<InPlaceOrder, "sites" | "peerUrls" | "formerPeers"> {
+export interface RecoveryRequest extends Pick<RecoveryIntent, "sites" | "peerUrls" | "formerPeers"> {
   /** The id of the new cluster. */
   readonly clusterId: bigint;
   /** The cluster of the chosen copy, and the end of that copy. */
@@ -42,7 +42,7 @@ export interface RecoveryRequest extends Pick<InPlaceOrder, "sites" | "peerUrls"
 export type Obstacle = "unreadable" | "other-cluster" | "corrupt" | "log-changed" | "retired" | "late";
 
 /** Returns the recovery intent that the source stores. */
-export function orderFor(request: RecoveryRequest): InPlaceOrder {
+export function orderFor(request: RecoveryRequest): RecoveryIntent {
   const { clusterId, source, fork, others, at: confirmedAt, revision, isFailover, sites, peerUrls, formerPeers } = request;
   const [parent, ...olderAncestors] = ancestorsOf(source, fork, others, confirmedAt).map((ancestor) =>
     isFailover && ancestor.replacedAt === confirmedAt ? { ...ancestor, isFailover } : ancestor,
@@ -57,7 +57,7 @@ export function orderFor(request: RecoveryRequest): InPlaceOrder {
  * @returns `undefined` if the intent may be carried out.
  */
 export function findObstacle(
-  { lineage, isSource }: InPlaceOrder,
+  { lineage, isSource }: RecoveryIntent,
   { record, corruption }: Pick<DiskState, "record" | "corruption">,
   log: QueryResponses["log"],
 ): Obstacle | undefined {
@@ -77,7 +77,7 @@ export function findObstacle(
 }
 
 /** Returns the record once the data belong to the new cluster. A stored intent stays in it until {@link withoutRecoveryIntent}. */
-export function afterRecovery(record: MemberRecord, intent: InPlaceOrder): MemberRecord {
+export function afterRecovery(record: MemberRecord, intent: RecoveryIntent): MemberRecord {
   const { identity, addresses, recovery } = record;
   const { lineage, formerPeers = addresses.formerPeers } = intent;
   const { clusterId } = lineage;
@@ -102,6 +102,6 @@ export function withoutOrder(record: MemberRecord): MemberRecord {
   return recovery.state === "applying" ? { ...record, recovery: { state: recovery.next } } : record;
 }
 
-export function storedOrderOf({ recovery }: MemberRecord): InPlaceOrder | undefined {
+export function storedOrderOf({ recovery }: MemberRecord): RecoveryIntent | undefined {
   return recovery.state === "applying" ? recovery.order : undefined;
 }

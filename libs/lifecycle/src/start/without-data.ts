@@ -2,7 +2,7 @@ import type { RefusalReason } from "../advice";
 import { bootstrap } from "../bootstrap";
 import { findCluster } from "../brokers";
 import type { Facts } from "../facts";
-import { hasLeftFormerId, joinAsAdded, joinUnderNewId, needsNewId, takeRestoredPlace } from "../join";
+import { hasLeftFormerId, joinAsAdded, joinUnderNewId, needsNewId, joinRestoredCluster } from "../join";
 import { refuse, type Step } from "../step";
 
 /** Decides for a directory in which no member has run. */
@@ -17,7 +17,7 @@ export function decideWithoutData(input: Facts): Step {
   const hasLostData = whenEmpty === "lost" && !isFirstStartRepeated;
   if (needsNewId(input) || (hasLostData && autoHeal))
     return (
-      (wasNeverMember(input) ? takeRestoredPlace(input, explicitIds?.memberId) : undefined) ?? joinUnderNewId(input)
+      (wasNeverMember(input) ? joinRestoredCluster(input, explicitIds?.memberId) : undefined) ?? joinUnderNewId(input)
     );
   return whenEmpty === "added" || identity?.origin === "joined" ? joinAsAdded(input) : bootstrap(input);
 }

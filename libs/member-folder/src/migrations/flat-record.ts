@@ -9,7 +9,7 @@ import {
   markOrdered,
   NONE,
   orderFor,
-  type InPlaceOrder,
+  type RecoveryIntent,
   type MemberRecord,
   type Retired,
 } from "@quorate/lifecycle";
@@ -138,7 +138,7 @@ function splitBrainOf({ split }: FlatRecord): MemberRecord["splitBrain"] {
 }
 
 /** Converts a format 1 failover intent, which has no revision. The failover is completed if the log already has its entry, and dropped otherwise. */
-function toRecoveryIntent(intent: z.infer<typeof FAILOVER_INTENT>, source: Lineage): InPlaceOrder {
+function toRecoveryIntent(intent: z.infer<typeof FAILOVER_INTENT>, source: Lineage): RecoveryIntent {
   const { clusterId, held: fork, orderedAt: at, abandoned = [] } = intent;
   const others = abandoned.map((id) => ({ clusterId: id, ancestors: [] }));
   const { lineage, ...rest } = orderFor({

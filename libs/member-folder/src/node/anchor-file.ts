@@ -19,15 +19,15 @@ import { StorageOpenError, StorageWriteError, type AnchorMedium } from "@quorate
 export class AnchorFile implements AnchorMedium {
   #descriptor: number | undefined;
 
-  constructor(readonly place: string) {}
+  constructor(readonly location: string) {}
 
   read(): Uint8Array {
     try {
-      this.#descriptor = openSync(this.place, "r+");
+      this.#descriptor = openSync(this.location, "r+");
       return readFileSync(this.#descriptor);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return new Uint8Array(0);
-      throw new StorageOpenError(`Cannot read the anchor in ${this.place}: ${messageOf(error)}`, {
+      throw new StorageOpenError(`Cannot read the anchor in ${this.location}: ${messageOf(error)}`, {
         cause: error,
       });
     }
@@ -41,7 +41,7 @@ export class AnchorFile implements AnchorMedium {
       this.#restoreIfDeleted(this.#descriptor);
     } catch (error) {
       throw new StorageWriteError(
-        `A write to the anchor in ${this.place} failed. The contents of the disk are unknown until a restart. ` +
+        `A write to the anchor in ${this.location} failed. The contents of the disk are unknown until a restart. ` +
           `(${messageOf(error)})`,
         { cause: error },
       );
@@ -55,7 +55,7 @@ export class AnchorFile implements AnchorMedium {
 
   /** A member doesn't start without its anchor, so one that a cleanup job has deleted is written again. */
   #restoreIfDeleted(descriptor: number): void {
-    if (existsSync(this.place)) return;
+    if (existsSync(this.location)) return;
     const slots = new Uint8Array(fstatSync(descriptor).size);
     readSync(descriptor, slots, 0, slots.length, 0);
     this.#create(0, slots);
@@ -64,10 +64,10 @@ export class AnchorFile implements AnchorMedium {
 
   /** The name of a new file is durable only after a sync of its directory. */
   #create(offset: number, bytes: Uint8Array): void {
-    this.#descriptor = openSync(this.place, "wx+", 0o600);
+    this.#descriptor = openSync(this.location, "wx+", 0o600);
     writeAll(this.#descriptor, bytes, offset);
     fsyncSync(this.#descriptor);
-    syncDirectory(dirname(this.place));
+    syncDirectory(dirname(this.location));
   }
 }
 

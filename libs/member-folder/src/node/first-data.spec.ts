@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { ACTIVE_RECORD, NO_RECORD } from "@quorate/lifecycle";
 import { readNodeDirectory } from "../node-folder";
 import { writeRecord } from "../record/record-file";
-import { placeStagedData } from "./first-data";
+import { installStagedData } from "./first-data";
 
 const NAMES = ["lifecycle.json", "raft", "state"];
 
@@ -22,7 +22,7 @@ it.each([0, 1, 2, 3])(
     for (const name of NAMES.slice(0, moved)) renameSync(join(whole, name), join(dir, name));
 
     expect(readNodeDirectory(dir).unfinished).toBe("initial-backup");
-    placeStagedData(dir);
+    installStagedData(dir);
     expect(readNodeDirectory(dir)).toMatchObject({ unfinished: undefined, contents: "member" });
     expect(readdirSync(dir)).toEqual(NAMES);
   },

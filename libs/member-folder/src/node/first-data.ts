@@ -10,7 +10,7 @@ export const STAGED_DATA = "initial-backup.new";
 const COMPLETE_DIRECTORY = "initial-backup.done";
 
 /** Moves the staged data into the raft-node's directory. That may be the root of a volume, which no rename can replace. So the files move one by one, and after a crash a second call finishes the work. */
-export function placeStagedData(dataDir: string): void {
+export function installStagedData(dataDir: string): void {
   const completeDirectory = join(dataDir, COMPLETE_DIRECTORY);
   if (!existsSync(completeDirectory)) renameSync(join(dataDir, STAGED_DATA), completeDirectory);
   syncDirectory(dataDir);

@@ -2,7 +2,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
-import type { InPlaceOrder } from "@quorate/lifecycle";
+import type { RecoveryIntent } from "@quorate/lifecycle";
 import { writeJsonFile } from "@quorate/storage";
 import { SUCCESSION } from "../record-schema";
 import { readRecoveryFile } from "./recovery-file";
@@ -13,19 +13,19 @@ export const SUCCESSION_FORMAT = 1;
 
 const INTENT_JSON = { format: SUCCESSION_FORMAT, schema: SUCCESSION };
 
-export function hasInPlaceOrder(nodeDir: string): boolean {
+export function hasInPlaceIntent(nodeDir: string): boolean {
   return existsSync(join(nodeDir, SUCCESSION_FILE));
 }
 
-export function readInPlaceOrder(nodeDir: string): InPlaceOrder | undefined {
+export function readInPlaceIntent(nodeDir: string): RecoveryIntent | undefined {
   return readRecoveryFile(join(nodeDir, SUCCESSION_FILE), INTENT_JSON);
 }
 
-export function writeInPlaceOrder(nodeDir: string, intent: InPlaceOrder): void {
+export function writeInPlaceIntent(nodeDir: string, intent: RecoveryIntent): void {
   writeJsonFile(join(nodeDir, SUCCESSION_FILE), INTENT_JSON, intent);
 }
 
-export function removeInPlaceOrder(nodeDir: string): void {
+export function removeInPlaceIntent(nodeDir: string): void {
   rmSync(join(nodeDir, SUCCESSION_FILE), { force: true });
   syncDirectory(nodeDir);
 }

@@ -20,7 +20,7 @@ export interface Segment extends Amount {
 export type Gap = Readonly<Record<"from" | "to", Uint8Array>>;
 
 /** A segment, or a part of the key space that isn't counted yet. */
-export interface Place {
+export interface KeySpaceRegion {
   readonly from: Uint8Array;
   readonly to: Uint8Array | undefined;
   readonly segment: Segment | undefined;
@@ -159,7 +159,7 @@ export class CountedSegments {
   }
 
   /** Returns the first region that isn't counted yet, or the first segment for which `matches` is true. */
-  firstPlace(matches: (segment: Segment) => boolean): Place | undefined {
+  findFirstRegion(matches: (segment: Segment) => boolean): KeySpaceRegion | undefined {
     let from: Uint8Array | undefined = EMPTY_BYTES;
     for (const segment of this.#segments) {
       if (!isSameBoundary(segment.from, from)) return { from, to: segment.from, segment: undefined };

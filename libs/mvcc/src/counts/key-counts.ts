@@ -19,7 +19,7 @@
  * stay exact then, but read more keys.
  */
 import { binaryString, bytesOfBinaryString, compareBytes, EMPTY_BYTES } from "@quorate/base";
-import { CountedSegments, type Amount, type Place, type Segment } from "./counted-segments";
+import { CountedSegments, type Amount, type KeySpaceRegion, type Segment } from "./counted-segments";
 import { isBefore } from "../model/key-range";
 import type { RemovedSpan } from "../changes/removed-keys";
 import type { KeyCount, Tail } from "../model/view";
@@ -172,7 +172,7 @@ export class KeyCounts {
 
   /** Counts ahead: reads about `readMax` keys in parts that are not counted yet or have grown. */
   refine(readMax: number): void {
-    const region = this.#segments.firstPlace((segment) => this.#hasGrown(segment));
+    const region = this.#segments.findFirstRegion((segment) => this.#hasGrown(segment));
     this.#isRefined = region === undefined;
     if (region === undefined) this.#total ??= this.#segments.sum(EMPTY_BYTES, undefined);
     else this.#refine(region, readMax);
@@ -191,7 +191,7 @@ export class KeyCounts {
     return true;
   }
 
-  #refine(region: Place, readMax: number): void {
+  #refine(region: KeySpaceRegion, readMax: number): void {
     const segments = this.#readSegments(region.from, region.to, readMax);
     if (region.segment === undefined) this.#segments.add(segments);
     else this.#segments.replace(region.segment, withRemainder(region.segment, segments));

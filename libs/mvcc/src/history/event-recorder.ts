@@ -8,7 +8,7 @@ import {
   headBytesOf,
   writeHead,
 } from "../rows/event-row";
-import type { Event, Revision, ValuePlace } from "../model/types";
+import type { Event, Revision, ValueLocation } from "../model/types";
 import type { SimpleRevisions } from "./simple-revisions";
 
 const RETAINED_BUFFER_BYTES_MAX = 4 << 20;
@@ -24,7 +24,7 @@ interface RowStart {
   readonly sub: number;
   /** The row has one event, and a version refers to its value. */
   holdsValue: boolean;
-  readonly supersededValue: ValuePlace | undefined;
+  readonly supersededValue: ValueLocation | undefined;
 }
 
 export interface EventRecorderOptions {
@@ -39,7 +39,7 @@ export interface ValueChange {
   /** The sub revision of an earlier event of the same main revision, if no version refers to its value any more. */
   readonly droppedSub: number | undefined;
   /** The location of the superseded value, if the row with the new value is to record it. */
-  readonly supersededValue: ValuePlace | undefined;
+  readonly supersededValue: ValueLocation | undefined;
 }
 
 const NO_VALUE: ValueChange = { holdsValue: false, droppedSub: undefined, supersededValue: undefined };

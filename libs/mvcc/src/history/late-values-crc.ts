@@ -17,7 +17,7 @@ interface Chunk {
   readonly bytes: number;
   /** The chunk's CRC. It doesn't include the value until that is read. */
   crc: number;
-  place: number;
+  heapIndex: number;
 }
 
 /** How many chunks may be pending. They take about 6 MiB. */
@@ -66,7 +66,7 @@ export class LateValuesCrc implements Disposable {
     const main = mainOfEventRowKey(rowKey);
     const sub = subOfEventRowKey(rowKey);
     const bytes = this.#endBytes + length;
-    const chunk = { main, sub, valueBytes: length, bytes, crc: this.#endCrc | 0, place: -1 };
+    const chunk = { main, sub, valueBytes: length, bytes, crc: this.#endCrc | 0, heapIndex: -1 };
     this.#chunks.push(chunk);
     this.#unread.set(chunk);
     this.#endCrc = 0;

@@ -8,7 +8,7 @@ import {
   supersedingOf,
 } from "../rows/history-row";
 import { REFERENCE_BYTES, referenceOf } from "../rows/latest-row";
-import type { Event, ValuePlace } from "../model/types";
+import type { Event, ValueLocation } from "../model/types";
 import type { MvccColumn, ReadView } from "../model/view";
 import { endRowKey, END_ROW_BYTES } from "../migrations/separate-values";
 
@@ -49,7 +49,7 @@ export class SupersededVersions {
    * @param events The events of one row. The versions of later events are looked up in advance.
    * @param value The location of the superseded value, if the event's row records it.
    */
-  take(events: readonly Event[], index: number, value: ValuePlace | undefined): SupersededRows {
+  take(events: readonly Event[], index: number, value: ValueLocation | undefined): SupersededRows {
     const event = events[index]!;
     const key = supersededHistoryKey(event);
     const name = binaryString(key);
@@ -95,7 +95,7 @@ function supersededHistoryKey({ kv, supersededRevision }: Event): Uint8Array {
 function rowsFromEvent(
   { kv, supersededRevision, historyBytes }: Event,
   key: Uint8Array,
-  value: ValuePlace | undefined,
+  value: ValueLocation | undefined,
 ): SupersededRows {
   if (value === undefined || value.rowBytes === 0)
     return { rows: [["history", key]], bytes: historyBytes, readBytes: 0 };

@@ -34,7 +34,7 @@ export interface Event {
 }
 
 /** The event row that holds the value of a version. Its main revision is the mod revision of the version. */
-export interface ValuePlace {
+export interface ValueLocation {
   readonly sub: number;
   /** Size of the row, key and value. 0: there is no such row, because the value is inline. */
   readonly rowBytes: number;

@@ -13,7 +13,7 @@ import { mainOfEventRowKey, subOfEventRowKey, valueRowBytes } from "../rows/even
 import { isBefore } from "../model/key-range";
 import type { BatchCost } from "../changes/merged-rows";
 import { differenceOf, SortedRows, type ChangedLatestRow, type ChangedRow } from "../changes/sorted-rows";
-import type { KeyValue, Revision, ValuePlace } from "../model/types";
+import type { KeyValue, Revision, ValueLocation } from "../model/types";
 import { VALUE_LAYOUT } from "../rows/value-layout";
 import type { MvccColumn, WriteBatch } from "../model/view";
 import { ROWS } from "./batch-memory";
@@ -21,7 +21,7 @@ import type { LatestEntry } from "./latest-entry";
 import { SupersededRow } from "./superseded-row";
 import { isSeparate } from "../migrations/separate-values";
 
-const INLINE_LOCATION: ValuePlace = { sub: 0, rowBytes: 0 };
+const INLINE_LOCATION: ValueLocation = { sub: 0, rowBytes: 0 };
 
 /**
  * The rows that one apply batch has changed, in the order of their keys, until they are written. `latest` is written once per key, however

@@ -1,6 +1,6 @@
 import { isReferring, liveBytesOf } from "../rows/latest-row";
 import type { ChangedLatestRow } from "../changes/sorted-rows";
-import type { Revision, ValuePlace } from "../model/types";
+import type { Revision, ValueLocation } from "../model/types";
 
 /** A key that the batch has read or changed. Its row is never changed in place. */
 export class LatestEntry implements ChangedLatestRow {
@@ -18,7 +18,7 @@ export class LatestEntry implements ChangedLatestRow {
   historyBytes = 0;
   /** The sub revision of an earlier put of the same revision whose large value the last change has made unreferenced. See `ValueChange`. */
   droppedSub: number | undefined;
-  supersededValue: ValuePlace | undefined;
+  supersededValue: ValueLocation | undefined;
   /** The key's row before `changedIn`. */
   supersededRow: Uint8Array | undefined;
   /** True if a bulk deletion has already put the deletion of the stored row into the engine's batch. */

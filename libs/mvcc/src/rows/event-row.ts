@@ -10,7 +10,7 @@ import {
 import { readLease, writeLease } from "@quorate/lease";
 import { ByteReader } from "./byte-reader";
 import { type ByteWriter, varintBytes } from "./byte-writer";
-import { NO_LEASE, type Event, type KeyValue, type Revision, type ValuePlace } from "../model/types";
+import { NO_LEASE, type Event, type KeyValue, type Revision, type ValueLocation } from "../model/types";
 
 /*
  * A row of `event` holds all or some of the events of one applied batch. The event of a large value has its own row, and rows of
@@ -69,7 +69,7 @@ type EventMetadata = Omit<Event, "kind" | "kv">;
 export function valueRowBytes(
   kv: KeyValue,
   { main, sub, supersededRevision, historyBytes }: EventMetadata,
-  supersededValue: ValuePlace | undefined,
+  supersededValue: ValueLocation | undefined,
 ): number {
   let bytes =
     eventRowKeyBytes(sub) + headBytesOf(supersededValue) + 1 + varintBytes(kv.key.length) + kv.key.length;
@@ -116,7 +116,7 @@ export function subOfEventRowKey(key: Uint8Array): number {
 }
 
 /** The bytes of a row before its first event. */
-export function headBytesOf(supersededValue: ValuePlace | undefined): number {
+export function headBytesOf(supersededValue: ValueLocation | undefined): number {
   return supersededValue === undefined ? 1 : LINKED_HEADER_BYTES;
 }
 
@@ -129,7 +129,7 @@ export function headBytesOf(supersededValue: ValuePlace | undefined): number {
 export function writeHead(
   row: Uint8Array,
   holdsValue: boolean,
-  supersededValue: ValuePlace | undefined,
+  supersededValue: ValueLocation | undefined,
 ): void {
   if (supersededValue === undefined) {
     row[0] = holdsValue ? VALUE_FORMAT : PLAIN_FORMAT;
@@ -151,7 +151,7 @@ export function holdsValue(row: Uint8Array): boolean {
 }
 
 /** Returns the location of the value that the row's only event has superseded; `undefined` if the row doesn't record it. */
-export function supersededValueOf(row: Uint8Array): ValuePlace | undefined {
+export function supersededValueOf(row: Uint8Array): ValueLocation | undefined {
   return row[0] === LINKED_FORMAT ? { sub: readUint32(row, 1), rowBytes: readUint32(row, 5) } : undefined;
 }
 

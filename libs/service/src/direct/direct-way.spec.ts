@@ -1,4 +1,4 @@
-import { directPlaces, type DirectHosts } from "./direct-way";
+import { directLinkAddresses, type DirectHosts } from "./direct-way";
 
 describe("the places of direct connections", () => {
   const hosts = { listen: "10.0.0.1", advertised: ["m1.example"], isEncrypted: true };
@@ -18,7 +18,7 @@ describe("the places of direct connections", () => {
     ["all addresses", "0.0.0.0:1", hosts, { host: "0.0.0.0", port: 1, advertised: ["m1.example"] }],
     ["all IPv6 addresses", "[::]:1", undefined, { host: "::", port: 1, advertised: undefined }],
   ])("%s", (_what, setting, given, { host, port, advertised }) => {
-    const { listen, advertisedHosts } = directPlaces(setting, given);
+    const { listen, advertisedHosts } = directLinkAddresses(setting, given);
     expect([listen?.host, listen?.port, advertisedHosts]).toEqual([host, port, advertised]);
   });
 });

@@ -25,7 +25,7 @@ export function memberDirectWay(
   { logger }: { readonly logger: Pick<Logger, "warn"> },
 ): DirectConnections | undefined {
   if (setting === "off") return undefined;
-  return createDirectConnections(directPlaces(setting, hosts), (error) =>
+  return createDirectConnections(directLinkAddresses(setting, hosts), (error) =>
     logger.warn("cannot accept direct connections: messages go through the brokers", {
       reason: messageOf(error),
     }),
@@ -37,7 +37,7 @@ export function memberDirectWay(
  *
  * @param setting "auto", a port, or a host and a port.
  */
-export function directPlaces(setting: string, hosts: DirectHosts | undefined): TcpChannelsOptions {
+export function directLinkAddresses(setting: string, hosts: DirectHosts | undefined): TcpChannelsOptions {
   const [, host, port] = /^(?:(.*):)?(\d+)$/.exec(setting) ?? [];
   const configuredHost = host?.replace(/^\[|\]$/g, "");
   // An address that isn't local reaches this member through NAT or a published port. It is advertised, but can't be bound.

@@ -15,7 +15,7 @@ const REAL: Lineage = { clusterId: 0xc1n, mark: 1, ancestors: [] };
 const EMPTY: Lineage = { clusterId: 0xc1n, mark: 2, ancestors: [] };
 const RECOVERED: Lineage = { clusterId: 0xc3n, ancestors: [REAL] };
 
-class Place {
+class TestProcess {
   readonly time = new VirtualTime();
   readonly #dependencies = { clock: this.time, scheduler: this.time, prng: seededPrng(1) };
   readonly network = new MemoryNetwork({}, this.#dependencies);
@@ -85,7 +85,7 @@ describe("a connection within a cluster", () => {
   ];
 
   it.each(pairs)("decides on the messages of %s", (_, sender, receiver, count) => {
-    const place = new Place();
+    const place = new TestProcess();
     const [from, to] = [
       place.connect("from", { clusterIdentity: sender }),
       place.connect("to", { clusterIdentity: receiver }),
@@ -106,7 +106,7 @@ describe("a connection within a cluster", () => {
   });
 
   it("reaches only its own one of two members with the same id, also directly", () => {
-    const place = new Place();
+    const place = new TestProcess();
     const subject = SUBJECTS.node(1n, "propose");
     const foreign = place.heardBy(place.connect("foreign", { clusterIdentity: EMPTY }, true), subject);
     const own = place.heardBy(place.connect("own", { clusterIdentity: REAL }, true), subject);
@@ -123,7 +123,7 @@ describe("a connection within a cluster", () => {
     ["a gateway", false, 0],
     ["a raft-node", true, 1],
   ])("lets %s (is a node: %s) reach another cluster's notices and status %d times", (_, isNode, count) => {
-    const place = new Place();
+    const place = new TestProcess();
     const [own, foreign] = [
       place.connect("own", { clusterIdentity: REAL }, isNode),
       place.connect("foreign", { clusterIdentity: EMPTY }, true),
@@ -140,14 +140,14 @@ describe("a connection within a cluster", () => {
   });
 
   it("reaches no member until the cluster is chosen", () => {
-    const gateway = new Place().connect("gateway", { clusterIdentity: undefined, isChoosing: true });
+    const gateway = new TestProcess().connect("gateway", { clusterIdentity: undefined, isChoosing: true });
     expect(gateway.publish(SUBJECTS.node(1n, "read"), utf8("x"))).toBe(false);
   });
 });
 
 describe("ClusterBinding", () => {
   it("prefers the cluster with a leader, but takes an only one without", () => {
-    const place = new Place();
+    const place = new TestProcess();
     place.member(1n, REAL, false);
     expect(place.bind().clusterIdentity).toMatchObject(REAL);
     place.member(2n, EMPTY);
@@ -155,7 +155,7 @@ describe("ClusterBinding", () => {
   });
 
   it("prefers the cluster of its home member", () => {
-    const place = new Place();
+    const place = new TestProcess();
     place.member(1n, EMPTY);
     place.member(2n, REAL);
     expect(place.bind({ homeName: "2" }).clusterIdentity).toMatchObject(REAL);
@@ -163,7 +163,7 @@ describe("ClusterBinding", () => {
   });
 
   it("chooses neither of two clusters until one is left", () => {
-    const place = new Place();
+    const place = new TestProcess();
     place.member(1n, EMPTY);
     place.member(2n, REAL);
     const binding = place.bind();
@@ -174,7 +174,7 @@ describe("ClusterBinding", () => {
   });
 
   it("reports another cluster with a leader once, until it is gone", () => {
-    const place = new Place();
+    const place = new TestProcess();
     place.member(1n, REAL);
     const binding = place.bind();
     place.member(2n, EMPTY, false);
@@ -189,7 +189,7 @@ describe("ClusterBinding", () => {
   });
 
   it("changes to a successor, although its own cluster still has a leader", () => {
-    const place = new Place();
+    const place = new TestProcess();
     place.member(1n, REAL);
     place.bind();
     place.member(2n, RECOVERED);
@@ -202,7 +202,7 @@ describe("ClusterBinding", () => {
     ["changes if its own has never had a leader", false, false, ["c1 2: false"]],
     ["changes if the service checks the data itself", true, true, ["c1 2: false"]],
   ])("beside an unrelated cluster %s and is silent", (_, hasLeader, followsUnrelated, replacements) => {
-    const place = new Place();
+    const place = new TestProcess();
     place.member(1n, REAL, hasLeader);
     place.bind({ followsUnrelated });
     place.member(2n, EMPTY);
@@ -222,7 +222,7 @@ describe("a service after a recovery", () => {
     [true, [`${identityText(REAL)}: true`]],
     [false, []],
   ])("goes back to a predecessor that has served on only if its cluster is unused: %p", (isUnused, moves) => {
-    const place = new Place();
+    const place = new TestProcess();
     place.member(1n, successor, true, isUnused);
     place.bind();
     place.member(2n, { ...REAL, outlived: [{ clusterId: 0xc3n, orderedAt: 5 }] });
@@ -240,7 +240,7 @@ describe("a service after a recovery", () => {
       0,
     ],
   ])("%s", (_, own, isBeside, moves) => {
-    const place = new Place();
+    const place = new TestProcess();
     {
       using _member = place.member(1n, own);
       place.bind();

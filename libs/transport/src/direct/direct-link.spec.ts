@@ -10,7 +10,7 @@ import { DirectSession } from "./direct-session";
 import { GREETING_HEADER } from "./greeting";
 
 /** A node that answers on `own.*`, and a gateway that asks it. */
-class Place {
+class TestProcess {
   readonly time = new VirtualTime();
   readonly network: MemoryNetwork;
   readonly node: Transport;
@@ -72,7 +72,7 @@ describe("DirectLink", () => {
   afterEach(() => jest.restoreAllMocks());
 
   it("finds the receiver through the broker, and needs the broker no more", () => {
-    const place = new Place();
+    const place = new TestProcess();
     expect(place.gateway.isDirect("own.x")).toBe(false);
     expect(place.ask("1")).toBe("1");
     expect(place.gateway.isDirect("own.x")).toBe(true);
@@ -83,12 +83,12 @@ describe("DirectLink", () => {
   });
 
   it("answers through the broker if the direct connection only carries requests in the other direction", () => {
-    expect(new Place().askBack()).toEqual(["answer"]);
+    expect(new TestProcess().askBack()).toEqual(["answer"]);
   });
 
   it("drops a response on a connection that carries no requests to the answerer", () => {
     jest.spyOn(DirectSession.prototype, "isHeardOn").mockReturnValue(true);
-    expect(new Place().askBack()).toEqual(["no-answer"]);
+    expect(new TestProcess().askBack()).toEqual(["no-answer"]);
   });
 
   it.each(["at the same time", "one after the other"])(
@@ -172,14 +172,14 @@ describe("DirectLink", () => {
   });
 
   it("leaves subjects that may have several receivers to the broker", () => {
-    const place = new Place(false);
+    const place = new TestProcess(false);
     place.ask("1");
     place.loseBrokerMessages();
     expect(place.ask("2")).toBe("no-answer");
   });
 
   it("goes through the broker while the connection is slow, and returns to it", () => {
-    const place = new Place();
+    const place = new TestProcess();
     place.ask("1");
     const { faults } = place.network;
     faults.clogOneWay("gateway", "node", place.time.now() + 2000);
@@ -203,7 +203,7 @@ describe("DirectLink", () => {
     ["gateway", "node"],
     ["node", "gateway"],
   ])("loses only one of some rare requests if nothing gets from the %s to the %s any more", (from, to) => {
-    const place = new Place();
+    const place = new TestProcess();
     for (const text of ["1", "2"]) place.ask(text);
     const { faults } = place.network;
     faults.clogOneWay(from, to, place.time.now() + 600_000);
@@ -217,7 +217,7 @@ describe("DirectLink", () => {
   });
 
   it("tells at once that a request gets no response when the other process ends", () => {
-    const place = new Place();
+    const place = new TestProcess();
     place.ask("1");
     const results: RequestResult[] = [];
     place.network.faults.setEverywhere({ delayMs: { min: 5, max: 5 } });
@@ -230,7 +230,7 @@ describe("DirectLink", () => {
   });
 
   it("keeps a request that went through the broker when the other side ends a silent connection", () => {
-    const place = new Place();
+    const place = new TestProcess();
     const replies: string[] = [];
     const subscription = place.node.subscribe("own.y", ({ reply }) => void replies.push(reply ?? ""));
     place.gateway.publish("own.y", utf8("1"));
@@ -255,7 +255,7 @@ describe("DirectLink", () => {
   });
 
   it("asks the broker again once a subscription has ended", () => {
-    const place = new Place();
+    const place = new TestProcess();
     const subscription = place.node.subscribe("own.y", () => {});
     place.gateway.publish("own.y", utf8("1"));
     place.time.advance(100);
@@ -269,7 +269,7 @@ describe("DirectLink", () => {
   });
 
   it("sends nothing without its broker, and finds its way back with it", () => {
-    const place = new Place();
+    const place = new TestProcess();
     place.ask("1");
     place.network.disconnect("gateway");
     expect(place.gateway.publish("own.x", utf8("2"))).toBe(false);
@@ -285,7 +285,7 @@ describe("DirectLink", () => {
     ["gateway", "node"],
     ["node", "gateway"],
   ])("ends its connection within 5 s once the brokers carry nothing from the %s to the %s", (from, to) => {
-    const place = new Place();
+    const place = new TestProcess();
     place.askFor(10_000);
     expect(place.gateway.isDirect("own.x")).toBe(true);
 
@@ -300,7 +300,7 @@ describe("DirectLink", () => {
   });
 
   it("keeps its connection while the brokers lose messages for 2 s at a time", () => {
-    const place = new Place();
+    const place = new TestProcess();
     place.ask("1");
     for (let round = 0; round < 5; round += 1) {
       place.loseBrokerMessages();
@@ -311,7 +311,7 @@ describe("DirectLink", () => {
   });
 
   it("keeps its connection to a process that stands still for some seconds", () => {
-    const place = new Place();
+    const place = new TestProcess();
     place.askFor(2000);
     place.network.faults.clogOneWay("gateway", "node", place.time.now() + 4900);
     for (let asked = 0; asked < 40; asked += 1) {
@@ -321,7 +321,7 @@ describe("DirectLink", () => {
   });
 
   it("doesn't answer greetings that name a subject which is no inbox", () => {
-    const place = new Place();
+    const place = new TestProcess();
     const forged: LinkMessage[] = [];
     place.gateway.subscribe("q.raft.r.DIRECT", (message) => forged.push(message as LinkMessage));
     const headers = { [GREETING_HEADER]: `0 ${"s".repeat(20)} q.raft` };
@@ -332,7 +332,7 @@ describe("DirectLink", () => {
   });
 
   it("survives connections that break all the time", () => {
-    const place = new Place();
+    const place = new TestProcess();
     place.network.faults.setEverywhere({ breakChance: 0.3 });
     const responses = Array.from({ length: 200 }, (_, at) => place.ask(`${at}`));
     const lost = responses.filter((response, at) => response !== `${at}`);

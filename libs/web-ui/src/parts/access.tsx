@@ -5,7 +5,7 @@ import { session } from "../gateway/requests";
 import { readRights, type Rights } from "../gateway/rights";
 import { polled, useLive, type Live } from "../loading";
 import { isCovered, namedRanges, type KeyRange, type NamedRange } from "../values/key-ranges";
-import { linkTo, type Place } from "../values/place-text";
+import { linkTo, type ViewRoute } from "../values/place-text";
 import { Loaded } from "./loaded";
 
 const RIGHTS = polled(readRights, { everyMs: 30_000, needs: "gateway" });
@@ -34,12 +34,12 @@ export function WithRights({
 /** Shows its children if the user may read all of a range. Otherwise it sends no request, and lists the ranges that the user may read. */
 export function IfReadable({
   range,
-  placeOf: routeForPrefix = (prefix) => ({ view: "keys", prefix }),
+  routeForPrefix = (prefix) => ({ view: "keys", prefix }),
   children,
 }: {
   readonly range: KeyRange;
   /** Returns the route to which a listed prefix links. Default: its keys. */
-  readonly placeOf?: (prefix: string) => Place;
+  readonly routeForPrefix?: (prefix: string) => ViewRoute;
   readonly children: ComponentChildren;
 }): VNode {
   const renderRange = (namedRange: NamedRange): ComponentChildren => {

@@ -5,7 +5,7 @@ import { readRevisionAt } from "../gateway/cluster";
 import { readRevision } from "../gateway/keys";
 import { CHANGES_MAX, type ChangeList } from "../gateway/watches";
 import { polled, useLive } from "../loading";
-import { adjustTo, usePlace } from "../place";
+import { adjustTo, useRoute } from "../place";
 import { Loaded } from "./loaded";
 
 /** Finds the revision at which a list of changes begins, and puts it into the URL. So a link or the back button gives the same list. */
@@ -19,13 +19,13 @@ export function FromRevision({
   readonly agoMs: number;
   readonly children: (from: number) => ComponentChildren;
 }): ComponentChildren {
-  const { from } = usePlace();
+  const { from } = useRoute();
   if (agoMs === Infinity) return children(1);
   return from === undefined ? <StartRevisionSearch prefix={prefix} agoMs={agoMs} /> : children(from);
 }
 
 function StartRevisionSearch({ prefix, agoMs }: { readonly prefix: string; readonly agoMs: number }): VNode {
-  const route = usePlace();
+  const route = useRoute();
   const search = async (signal: AbortSignal): Promise<number> => {
     const revision = await readRevision(prefix, signal);
     return agoMs === 0 ? revision + 1 : readRevisionAt(agoMs, revision, signal);

@@ -53,7 +53,7 @@ export function Chart({ title, times, lines, scale, events, chosen: selectedTime
     onSelect(clampTime(time + SECONDS_BY_KEY[event.key]!));
   };
   const screenReaderValues = lines.map((line) => `${line.name} ${valueText(line, time - first)}`);
-  const x = plot.current?.placeOf(time) ?? 0;
+  const x = plot.current?.xOf(time) ?? 0;
   return (
     <Card title={title} aside={scale.isLogarithmic && "log scale"}>
       <p class="legend">

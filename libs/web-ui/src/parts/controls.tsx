@@ -1,7 +1,7 @@
 // The controls by which a user changes what a view shows. Each keeps its DOM element while the URL changes, and so keeps the focus.
 import type { ComponentChildren, VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { goTo, usePlace } from "../place";
+import { goTo, useRoute } from "../place";
 import { pageStarts, withPageStarts } from "../values/place-text";
 
 /** Returns a submit handler that passes the form's fields to a callback, instead of sending them. */
@@ -89,7 +89,7 @@ export function Pager({
   /** Where the next page begins, if there is one. */
   readonly next: string | undefined;
 }): VNode | null {
-  const route = usePlace();
+  const route = useRoute();
   const starts = pageStarts(route, list);
   const wasNeeded = useRef(false);
   wasNeeded.current ||= starts.length > 0 || next !== undefined;

@@ -6,7 +6,7 @@ import { readLease } from "../gateway/cluster";
 import { readVersion, type Version } from "../gateway/keys";
 import { keyHistory, VERSIONS_MAX, type KeyHistory } from "../gateway/watches";
 import { polled, useLive } from "../loading";
-import { adjustTo, goTo, usePlace } from "../place";
+import { adjustTo, goTo, useRoute } from "../place";
 import { shellWord } from "../values/commands";
 import { comparisonLines } from "../values/comparison-lines";
 import { linkTo, toggled } from "../values/place-text";
@@ -29,7 +29,7 @@ export function KeyDetails({
   readonly name: string;
   readonly isEditing: boolean;
 }): VNode {
-  const route = usePlace();
+  const route = useRoute();
   const { whole: wantsFullHistory = false, revision } = route;
   const [showSecrets, setShowSecrets] = useState(false);
   const live = useLive(keyHistory(name, wantsFullHistory), [name, wantsFullHistory]);
@@ -109,7 +109,7 @@ function EarlierVersion({
   readonly revision: number;
   readonly showSecrets: boolean;
 }): VNode {
-  const route = usePlace();
+  const route = useRoute();
   const live = useLive(
     polled((signal) => readVersion(name, revision, signal), { needs: "gateway" }),
     [name, revision],
@@ -178,7 +178,7 @@ function History({
   readonly showSecrets: boolean;
 }): VNode {
   const { versions, compactRevision, isWhole } = history;
-  const route = usePlace();
+  const route = useRoute();
   const times = useRevisionTimes(versions.map(({ revision }) => revision));
   const expanded = route.expanded ?? versions.slice(0, 1).map(({ revision }) => `${revision}`);
   const newest = versions.find(({ value }) => value !== undefined)?.value;
@@ -268,7 +268,7 @@ function Change({
   readonly older: Version | undefined;
   readonly options: CompareOptions;
 }): VNode {
-  const route = usePlace();
+  const route = useRoute();
   const { key, value } = version;
   const before = older?.version === version.version - 1 ? older.value : undefined;
   const comparison = useMemo(() => {

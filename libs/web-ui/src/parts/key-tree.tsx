@@ -2,9 +2,9 @@ import { keyLabel, numberText, sizeText, type Usage, type UsageEntry } from "@qu
 import type { VNode } from "preact";
 import { readUsage } from "../gateway/cluster";
 import { polled, useLive } from "../loading";
-import { adjustTo, usePlace } from "../place";
+import { adjustTo, useRoute } from "../place";
 import { keyRange } from "../values/key-ranges";
-import { linkTo, expandedDirectories, pageStarts, placeOfKey, toggled, type Place } from "../values/place-text";
+import { linkTo, expandedDirectories, pageStarts, routeToKey, toggled, type ViewRoute } from "../values/place-text";
 import { Pager } from "./controls";
 import { Loaded } from "./loaded";
 
@@ -12,7 +12,7 @@ const POLL_MS = 15_000;
 
 /** Shows one level of the key tree, a page at a time. Deeper levels are read when they are expanded. */
 export function KeyTree({ prefix }: { readonly prefix: string }): VNode {
-  const route = usePlace();
+  const route = useRoute();
   const from = pageStarts(route, prefix).at(-1) ?? "";
   const usage = useLive(
     polled((signal) => readUsage(prefix, from, signal), { everyMs: POLL_MS }),
@@ -28,7 +28,7 @@ export function KeyTree({ prefix }: { readonly prefix: string }): VNode {
           ) : (
             <ul class="tree">
               {entriesOfPage(page).map((entry) => (
-                <TreeNode key={entry.name} prefix={prefix} place={route} entry={entry} />
+                <TreeNode key={entry.name} prefix={prefix} route={route} entry={entry} />
               ))}
             </ul>
           )
@@ -52,11 +52,11 @@ function entriesOfPage({ entries, next }: Usage): readonly UsageEntry[] {
 
 function TreeNode({
   prefix,
-  place: route,
+  route,
   entry,
 }: {
   readonly prefix: string;
-  readonly place: Place;
+  readonly route: ViewRoute;
   readonly entry: UsageEntry;
 }): VNode {
   const { name, isPrefix, keys, bytes } = entry;
@@ -65,7 +65,7 @@ function TreeNode({
   if (!isPrefix)
     return (
       <li>
-        <a href={linkTo(placeOfKey(route, name))} aria-current={name === route.key}>
+        <a href={linkTo(routeToKey(route, name))} aria-current={name === route.key}>
           <span>{label}</span> <small>{sizeText(bytes)}</small>
         </a>
       </li>

@@ -50,7 +50,7 @@ export class Plot {
   }
 
   /** Returns the x position of a time, in pixels from the left edge of the container. */
-  placeOf(time: number): number {
+  xOf(time: number): number {
     return this.#plot.over.offsetLeft + this.#plot.valToPos(time, "x");
   }
 

@@ -1,10 +1,10 @@
 import * as fc from "fast-check";
-import { linkTo, expandedDirectories, pageStarts, parsePlace, withPageStarts, type Place } from "./place-text";
+import { linkTo, expandedDirectories, pageStarts, parseRoute, withPageStarts, type ViewRoute } from "./place-text";
 
 describe("the address of a place", () => {
   it("gives back every field", async () => {
     const text = fc.string({ unit: "grapheme", minLength: 1 });
-    const places = fc.record<Place>(
+    const places = fc.record<ViewRoute>(
       {
         view: fc.constant("keys"),
         prefix: text,
@@ -18,13 +18,13 @@ describe("the address of a place", () => {
     );
     await fc.assert(
       fc.property(places, (place) => {
-        expect(parsePlace(new URL(linkTo(place), "http://host/").hash)).toEqual(place);
+        expect(parseRoute(new URL(linkTo(place), "http://host/").hash)).toEqual(place);
       }),
     );
   });
 
   it("drops malformed fields", () => {
-    expect(parsePlace("#keys?revision=-1&from=1e3&whole=maybe&other=1&key=a?b")).toEqual({
+    expect(parseRoute("#keys?revision=-1&from=1e3&whole=maybe&other=1&key=a?b")).toEqual({
       view: "keys",
       key: "a?b",
     });
@@ -40,7 +40,7 @@ describe("the address of a place", () => {
   });
 
   it("opens the directories around a key, until the user closes them", () => {
-    expect(expandedDirectories(parsePlace("#keys?key=/a/b/c"))).toEqual(["/a/", "/a/b/"]);
-    expect(expandedDirectories(parsePlace("#keys?key=/a/b/c&open="))).toEqual([]);
+    expect(expandedDirectories(parseRoute("#keys?key=/a/b/c"))).toEqual(["/a/", "/a/b/"]);
+    expect(expandedDirectories(parseRoute("#keys?key=/a/b/c&open="))).toEqual([]);
   });
 });

@@ -1,5 +1,5 @@
 /** The state of a view. It is stored in the URL's hash, so that links, reloading and the back button work. The names of the fields are the query parameters. Keys are percent-encoded by `keyText`. */
-export interface Place {
+export interface ViewRoute {
   readonly view: string;
   readonly prefix?: string | undefined;
   readonly key?: string | undefined;
@@ -55,9 +55,9 @@ const LIST: Codec<readonly string[]> = {
   write: (texts) => (texts.length === 0 ? [""] : texts),
 };
 
-type Field = Exclude<keyof Place, "view">;
+type Field = Exclude<keyof ViewRoute, "view">;
 
-const CODECS: { readonly [Name in Field]: Codec<NonNullable<Place[Name]>> } = {
+const CODECS: { readonly [Name in Field]: Codec<NonNullable<ViewRoute[Name]>> } = {
   prefix: TEXT,
   key: TEXT,
   open: LIST,
@@ -78,7 +78,7 @@ const CODECS: { readonly [Name in Field]: Codec<NonNullable<Place[Name]>> } = {
 };
 const FIELDS = Object.keys(CODECS) as Field[];
 
-export function linkTo(route: Place): string {
+export function linkTo(route: ViewRoute): string {
   const encodeField = <Name extends Field>(name: Name): readonly string[] => {
     const value = route[name];
     return value === undefined ? [] : CODECS[name].write(value);
@@ -89,7 +89,7 @@ export function linkTo(route: Place): string {
 }
 
 /** Reads what {@link linkTo} has written. A malformed field counts as missing. */
-export function parsePlace(hash: string): Place {
+export function parseRoute(hash: string): ViewRoute {
   const [, view = "", query] = /^#?([^?]*)\??(.*)$/s.exec(hash)!;
   const values = new URLSearchParams(query);
   return {
@@ -111,22 +111,22 @@ export function chosenOf<Choice extends string>(
  *
  * @param list The list's name, which has no line feed.
  */
-export function pageStarts({ page = [] }: Place, list: string): string[] {
+export function pageStarts({ page = [] }: ViewRoute, list: string): string[] {
   return page.filter((entry) => entry.startsWith(`${list}\n`)).map((entry) => entry.slice(list.length + 1));
 }
 
-export function withPageStarts(route: Place, list: string, starts: readonly string[]): Place {
+export function withPageStarts(route: ViewRoute, list: string, starts: readonly string[]): ViewRoute {
   const others = (route.page ?? []).filter((entry) => !entry.startsWith(`${list}\n`));
   const page = [...others, ...starts.map((start) => `${list}\n${start}`)];
   return { ...route, page: page.length === 0 ? undefined : page };
 }
 
-export function expandedDirectories({ open, key = "" }: Place): readonly string[] {
+export function expandedDirectories({ open, key = "" }: ViewRoute): readonly string[] {
   return open ?? [...key.matchAll(/(?!^)\//g)].map(({ index }) => key.slice(0, index + 1));
 }
 
 /** Returns the route that opens a key beside the list that `route` shows. */
-export function placeOfKey(route: Place, key: string | undefined): Place {
+export function routeToKey(route: ViewRoute, key: string | undefined): ViewRoute {
   return { view: "keys", prefix: route.prefix, open: expandedDirectories(route), page: route.page, key };
 }
 

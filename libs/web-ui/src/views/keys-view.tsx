@@ -4,15 +4,15 @@ import { Field, submitted } from "../parts/controls";
 import { KeyDetails } from "../parts/key-details";
 import { KeyTree } from "../parts/key-tree";
 import { Card } from "../parts/layout";
-import { goTo, usePlace } from "../place";
+import { goTo, useRoute } from "../place";
 import { keyRange, prefixRange } from "../values/key-ranges";
-import { linkTo, placeOfKey } from "../values/place-text";
+import { linkTo, routeToKey } from "../values/place-text";
 
 export function KeysView({ isEditing }: { readonly isEditing: boolean }): VNode {
-  const route = usePlace();
+  const route = useRoute();
   const { prefix = "", key } = route;
   const search = submitted((field) =>
-    goTo(field("as") === "key" ? placeOfKey(route, field("name")) : { view: "keys", prefix: field("name") }),
+    goTo(field("as") === "key" ? routeToKey(route, field("name")) : { view: "keys", prefix: field("name") }),
   );
   return (
     <div class="browser">

@@ -20,7 +20,7 @@ import { Loaded } from "../parts/loaded";
 import { useRevisionTimes } from "../parts/revision-times";
 import { WrittenAt } from "../parts/times";
 import { Differences } from "../parts/value";
-import { adjustTo, goTo, usePlace } from "../place";
+import { adjustTo, goTo, useRoute } from "../place";
 import { shellWord } from "../values/commands";
 import { comparisonLines } from "../values/comparison-lines";
 import { prefixRange } from "../values/key-ranges";
@@ -31,7 +31,7 @@ const PERIODS = Object.keys(PERIODS_MS) as (keyof typeof PERIODS_MS)[];
 
 /** Shows the changes in a Kubernetes namespace. A Secret's data stay hidden here. The view of its key shows them on request. */
 export function KubernetesView(): VNode {
-  const route = usePlace();
+  const route = useRoute();
   const { namespace, prefix = REGISTRY_PREFIX, noise = false } = route;
   const since = chosenOf(PERIODS, route.since);
   const search = submitted((field) =>

@@ -14,13 +14,13 @@ import { Charts } from "../parts/charts";
 import { Choice, Toggle } from "../parts/controls";
 import { useEvents } from "../parts/events";
 import { Card, Table } from "../parts/layout";
-import { adjustTo, usePlace } from "../place";
+import { adjustTo, useRoute } from "../place";
 import { chosenOf } from "../values/place-text";
 
 const RANKING_ROWS = 8;
 
 export function LoadView({ overview: { details, time } }: { readonly overview: Overview }): VNode {
-  const route = usePlace();
+  const route = useRoute();
   const sortBy = chosenOf(LOAD_ORDERS, route.order);
   const rows = Math.min(route.rows ?? RANKING_ROWS, ROWS_MAX);
   const events = useEvents().value ?? [];

@@ -10,14 +10,14 @@ import { Card, Table } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
 import { useRevisionTimes } from "../parts/revision-times";
 import { WrittenAt } from "../parts/times";
-import { goTo, usePlace } from "../place";
+import { goTo, useRoute } from "../place";
 import { linkTo } from "../values/place-text";
 import { previewOf } from "../values/readable-value";
 
 const POLL_MS = 3000;
 
 export function LocksView(): VNode {
-  const { prefix = "" } = usePlace();
+  const { prefix = "" } = useRoute();
   return (
     <Card title="Locks and elections">
       <form onSubmit={submitted((field) => goTo({ view: "locks", prefix: field("prefix") }))}>

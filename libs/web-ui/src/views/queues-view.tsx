@@ -18,7 +18,7 @@ import { JobDetails } from "../parts/job-details";
 import { Card, Table } from "../parts/layout";
 import { Loaded, WriteButton, WriteFailure } from "../parts/loaded";
 import { Time } from "../parts/times";
-import { goTo, usePlace } from "../place";
+import { goTo, useRoute } from "../place";
 import { prefixRange } from "../values/key-ranges";
 import { chosenOf, linkTo, pageStarts } from "../values/place-text";
 import { previewOf } from "../values/readable-value";
@@ -36,7 +36,7 @@ export function QueuesView({
   readonly overview: Overview;
   readonly isEditing: boolean;
 }): VNode {
-  const { queue, job } = usePlace();
+  const { queue, job } = useRoute();
   const search = submitted((field) => goTo({ view: "queues", queue: field("queue"), job: field("job") }));
   return (
     <>
@@ -55,7 +55,7 @@ export function QueuesView({
       {queue !== undefined && (
         <IfReadable
           range={prefixRange(`${queue}/`)}
-          placeOf={(prefix) => ({ view: "queues", queue: prefix.replace(/\/$/, "") })}
+          routeForPrefix={(prefix) => ({ view: "queues", queue: prefix.replace(/\/$/, "") })}
         >
           <div class={job === undefined ? undefined : "columns top"}>
             <Queue key={queue} name={queue} isEditing={isEditing} />
@@ -81,7 +81,7 @@ function AllQueues({ queues }: { readonly queues: readonly QueueFacts[] }): VNod
 }
 
 function Queue({ name, isEditing }: { readonly name: string; readonly isEditing: boolean }): VNode {
-  const route = usePlace();
+  const route = useRoute();
   const state = chosenOf(JOB_STATES, route.state);
   const after = pageStarts(route, JOB_LIST).at(-1);
   const summary = useLive(

@@ -26,7 +26,7 @@ import { Choice } from "../parts/controls";
 import { useEvents } from "../parts/events";
 import { Card, Table } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
-import { adjustTo, usePlace } from "../place";
+import { adjustTo, useRoute } from "../place";
 import { backupLines } from "../values/backup-lines";
 import { prefixRange } from "../values/key-ranges";
 import { chosenOf, linkTo } from "../values/place-text";
@@ -43,7 +43,7 @@ type SortOrder = UsageTreeOptions["order"];
 const SORT_ORDERS = Object.keys(USAGE_ORDERS) as SortOrder[];
 
 export function StorageView({ overview }: { readonly overview: Overview }): VNode {
-  const route = usePlace();
+  const route = useRoute();
   const { prefix = "" } = route;
   const order = chosenOf(SORT_ORDERS, route.order);
   return (
@@ -60,7 +60,7 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
       </div>
       {overview.details && <Quotas gauges={overview.details.quotas} />}
       <Card title="Largest prefixes">
-        <IfReadable range={prefixRange(prefix)} placeOf={(readablePrefix) => ({ view: "storage", prefix: readablePrefix })}>
+        <IfReadable range={prefixRange(prefix)} routeForPrefix={(readablePrefix) => ({ view: "storage", prefix: readablePrefix })}>
           <Choice
             label="Sort by"
             choices={SORT_ORDERS}

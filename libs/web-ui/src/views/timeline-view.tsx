@@ -5,7 +5,7 @@ import { Choice } from "../parts/controls";
 import { Events, useEvents } from "../parts/events";
 import { Card } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
-import { adjustTo, goTo, usePlace } from "../place";
+import { adjustTo, goTo, useRoute } from "../place";
 import { chosenOf } from "../values/place-text";
 
 const EVENTS_PER_PAGE = 100;
@@ -23,7 +23,7 @@ const FILTERS: Readonly<Record<string, (event: ClusterEvent) => boolean>> = {
 };
 
 export function TimelineView(): VNode {
-  const route = usePlace();
+  const route = useRoute();
   const { rows = EVENTS_PER_PAGE } = route;
   const filter = chosenOf(Object.keys(FILTERS), route.show);
   return (

@@ -7,13 +7,13 @@ import { FromRevision, ListNotes } from "../parts/change-list";
 import { Field, submitted } from "../parts/controls";
 import { Card, Table } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
-import { goTo, usePlace } from "../place";
+import { goTo, useRoute } from "../place";
 import { prefixRange } from "../values/key-ranges";
 import { linkTo } from "../values/place-text";
 import { previewOf } from "../values/readable-value";
 
 export function WatchView(): VNode {
-  const { prefix = "", show } = usePlace();
+  const { prefix = "", show } = useRoute();
   const onlyDeletes = show === "deletions";
   return (
     <Card title="Changes">
@@ -30,7 +30,7 @@ export function WatchView(): VNode {
       </form>
       <IfReadable
         range={prefixRange(prefix)}
-        placeOf={(readablePrefix) => ({ view: "watch", prefix: readablePrefix, show: show ?? "changes" })}
+        routeForPrefix={(readablePrefix) => ({ view: "watch", prefix: readablePrefix, show: show ?? "changes" })}
       >
         {/** No watch starts until the user asks for it, because all changes of a busy store are a lot of work for a gateway. */}
         {show !== undefined && (

@@ -28,7 +28,7 @@ export interface BackupWriterDependencies {
 }
 
 /** How a new backup is written: what it continues, and to which stream and branch it belongs. */
-export interface BackupPlace {
+export interface BackupWriteOptions {
   /** The end of the backup that this one continues. `undefined` for a full backup. */
   readonly since: Pick<BackupRecord, "revision" | "appliedIndex" | "keyCount"> | undefined;
   /** Its parent, unless it is in a stream. */
@@ -79,7 +79,7 @@ export class BackupWriter {
   async write(
     view: ClusterView,
     reading: MemberReading,
-    options: BackupPlace,
+    options: BackupWriteOptions,
     { signal, progress, trace }: RunControl,
   ): Promise<Manifest> {
     const { repository, source, tracer, marksUpTo } = this.dependencies;
@@ -138,7 +138,7 @@ export class BackupWriter {
   #buildHead(
     view: ClusterView,
     reading: MemberReading,
-    { since, parent, stream, branch }: BackupPlace,
+    { since, parent, stream, branch }: BackupWriteOptions,
   ): BackupHead {
     const { wall, drawName } = this.dependencies;
     const kind = since === undefined ? "full" : "incremental";

@@ -21,7 +21,7 @@ export function breakOf(
   const streamLineage = end.lineage;
   const clusterLineage = view.lineage;
   if (!isSameCluster(streamLineage, clusterLineage)) return "the last backup is of another cluster";
-  if (lastOrderIn(clusterLineage) > lastOrderIn(streamLineage)) return KEPT_IN_PLACE;
+  if (lastOrderIn(clusterLineage) > lastOrderIn(streamLineage)) return KEPT_IN_PLACE_REASON;
   const isRolledBack = view.appliedIndex >= end.appliedIndex && hasKept(end, view.startLists) === false;
   return isRolledBack || hasLostWrites(end, view)
     ? "the cluster has lost writes that the backups have"
@@ -48,7 +48,7 @@ export function hasLostWrites(
 }
 
 /** The reason for a full backup after a cluster was kept in place of another. A restore ranks clusters by their newest backups, so even an idle cluster must store its new rank. */
-export const KEPT_IN_PLACE = "the cluster was kept in place of another one since the last backup";
+export const KEPT_IN_PLACE_REASON = "the cluster was kept in place of another one since the last backup";
 
 /** Returns the time of the last recovery or failover that a cluster comes from or has outlived; 0: none. */
 export function lastOrderIn(lineage: Lineage | undefined): number {

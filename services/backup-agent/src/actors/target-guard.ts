@@ -20,7 +20,7 @@ import type { ClusterView } from "../source/backup-source";
 import type { MemberSource } from "../source/member-source";
 
 export interface TargetGuardDependencies {
-  readonly store: Pick<BlobStore, "place">;
+  readonly store: Pick<BlobStore, "location">;
   readonly repository: BackupRepository;
   readonly catalog: BackupCatalog;
   readonly source: MemberSource;
@@ -59,7 +59,7 @@ export class TargetGuard {
     const ids = this.#listedIds();
     const isLost = this.#isLost(ids, view);
     if (isLost && this.#permits === 0) {
-      const error = new BlobStoreError(store.place, LOST_BACKUPS_MESSAGE);
+      const error = new BlobStoreError(store.location, LOST_BACKUPS_MESSAGE);
       this.loss = error.message;
       catalog.follow(undefined);
       throw error;

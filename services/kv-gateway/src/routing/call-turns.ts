@@ -20,7 +20,7 @@ interface ConnectionQueue<C> {
   readonly group: "bulk" | "light";
   /** The service of the first call, else the connection. It doesn't change either, so a new service name for each call gains nothing. */
   readonly part: string;
-  readonly places: Deque<QueueEntry<C>>;
+  readonly entries: Deque<QueueEntry<C>>;
   /** The writes that must not be reordered with any other call of the connection. */
   readonly barriers: Deque<QueueEntry<C>>;
 }
@@ -54,7 +54,7 @@ export class CallTurns<C extends RoutedCall> {
     const entry: QueueEntry<C> = { arrival: this.#arrivals++, line: connectionQueue, waiting: undefined };
     const path = [client, connectionQueue.group, connectionQueue.part, connection, prefix, prefixOf(call.key, 2)];
     entry.waiting = { call, ticket: this.#queue.push(path, entry, cost) };
-    connectionQueue.places.push(entry);
+    connectionQueue.entries.push(entry);
     if (isBarrier(call)) connectionQueue.barriers.push(entry);
   }
 
@@ -94,14 +94,14 @@ export class CallTurns<C extends RoutedCall> {
   #next(): QueueEntry<C> | undefined {
     const entry = this.#queue.next?.item;
     const barrier = entry?.line.barriers.peek();
-    return barrier !== undefined && barrier.arrival <= entry!.arrival ? barrier.line.places.peek() : entry;
+    return barrier !== undefined && barrier.arrival <= entry!.arrival ? barrier.line.entries.peek() : entry;
   }
 
   #getOrCreateConnection(name: string, service: string, cost: number): ConnectionQueue<C> {
     let connectionQueue = this.#connections.get(name);
     if (connectionQueue !== undefined) return connectionQueue;
     const group = cost > BULK_COST ? "bulk" : "light";
-    connectionQueue = { name, group, part: service, places: new Deque(), barriers: new Deque() };
+    connectionQueue = { name, group, part: service, entries: new Deque(), barriers: new Deque() };
     this.#connections.set(name, connectionQueue);
     return connectionQueue;
   }
@@ -110,9 +110,9 @@ export class CallTurns<C extends RoutedCall> {
     const { line: connectionQueue } = entry;
     this.#queue.remove(entry.waiting!.ticket);
     entry.waiting = undefined;
-    for (const entries of [connectionQueue.places, connectionQueue.barriers])
+    for (const entries of [connectionQueue.entries, connectionQueue.barriers])
       while (entries.size > 0 && entries.peek()!.waiting === undefined) entries.shift();
-    if (connectionQueue.places.size === 0) this.#connections.delete(connectionQueue.name);
+    if (connectionQueue.entries.size === 0) this.#connections.delete(connectionQueue.name);
   }
 }
 

@@ -23,7 +23,7 @@ import {
   anchorOf,
   changeRecord,
   hasBegun,
-  hasInPlaceOrder,
+  hasInPlaceIntent,
   readNodeDirectory,
   formerNodeDirectories,
   freeFormerName,
@@ -359,7 +359,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   /** Returns the work with which a start begins. In the middle of a recovery in place the files have two cluster ids, and settling would mistake that for a replaced directory. */
   #firstWork(): UnfinishedWork {
     const nodeDir = this.#detectedNodeDir;
-    return readRecord(nodeDir).recovery.state === "applying" || hasInPlaceOrder(nodeDir)
+    return readRecord(nodeDir).recovery.state === "applying" || hasInPlaceIntent(nodeDir)
       ? "recovery-in-place"
       : "settling";
   }

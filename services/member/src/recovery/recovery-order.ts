@@ -17,16 +17,16 @@ import {
 import { StorageLockedError, HEX_ID, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
 import {
-  dataPlaceAt,
+  dataDirectoryHandle,
   isPlacingData,
-  placeStagedData,
+  installStagedData,
   quarantineData,
   STAGED_DATA,
   readRecord,
   moveInto,
   MEMBER_FILE,
   readRecoveryFile,
-  type DataPlace,
+  type DataDirectoryHandle,
 } from "@quorate/member-folder";
 import type { Logger } from "@quorate/telemetry";
 import { tryLock } from "../folder/file-lock";
@@ -106,7 +106,7 @@ export async function stage(
   const memberId = parseHexId(intent.memberId);
   const clusterId = parseHexId(intent.clusterId);
   const stagingDirectory = join(directory, STAGING_DIRECTORY);
-  const record = dataPlaceAt(directory).read();
+  const record = dataDirectoryHandle(directory).read();
   // It overrides the `--member-id` of a raft-node that has healed.
   const admittedId = admittedIdOf(record.membership) === memberId ? memberId : undefined;
   rmSync(stagingDirectory, { recursive: true, force: true });
@@ -120,7 +120,7 @@ export async function stage(
         formerIds: formerIds.map((id) => parseHexId(id)),
         bumpRevision: Math.max(1, intent.revision - state.revision),
       },
-      places: [{ memberId, directory: stagingDirectory }],
+      targets: [{ memberId, directory: stagingDirectory }],
       record: {
         lineage: recoveredLineage(record, intent, source),
         membership: { state: "active", admittedId },
@@ -183,7 +183,7 @@ export async function carryOutOrder(directory: string): Promise<"done" | "busy" 
   if (lock === undefined) return "busy";
   const intent = readOrder(directory);
   if (intent === undefined) return "done";
-  const handle = dataPlaceAt(directory);
+  const handle = dataDirectoryHandle(directory);
   const { nodeDir } = handle;
   if (await isLogInUse(nodeDir)) return "running";
   if (!intent.isStaged) {
@@ -243,10 +243,10 @@ function swapInside(directory: string): void {
     quarantineData(directory);
     renameSync(join(directory, STAGING_DIRECTORY), join(directory, STAGED_DATA));
   }
-  if (existsSync(join(directory, STAGED_DATA)) || isPlacingData(directory)) placeStagedData(directory);
+  if (existsSync(join(directory, STAGED_DATA)) || isPlacingData(directory)) installStagedData(directory);
 }
 
-function swap({ directory, nodeDir }: DataPlace, quarantineName: string): void {
+function swap({ directory, nodeDir }: DataDirectoryHandle, quarantineName: string): void {
   const dataDir = dirname(nodeDir);
   const former = join(directory, quarantineName);
   if (existsSync(nodeDir)) {

@@ -19,14 +19,14 @@ import { EtcdDatabase, type EtcdStore } from "./etcd-store";
 const SNAPSHOT_NAME = /^[0-9a-f]{16}-[0-9a-f]{16}\.snap$/;
 
 /** The directories of an etcd member. */
-export interface EtcdPlaces {
+export interface EtcdPaths {
   /** With the database and the snapshot files. */
   readonly snapshots: string;
   readonly log: string;
 }
 
 /** @param walDir The directory of the log, if etcd ran with `--wal-dir`. */
-export function etcdPlaces(dataDir: string, walDir?: string): EtcdPlaces {
+export function etcdPaths(dataDir: string, walDir?: string): EtcdPaths {
   const member = join(dataDir, "member");
   return { snapshots: join(member, "snap"), log: walDir ?? join(member, "wal") };
 }
@@ -56,7 +56,7 @@ export class EtcdDirectory {
    *
    * @throws {DamagedLogError | DamagedDatabaseError} etcd itself would not start with these data.
    */
-  static read(paths: EtcdPlaces, bookmark: LogBookmark | undefined): EtcdDirectory {
+  static read(paths: EtcdPaths, bookmark: LogBookmark | undefined): EtcdDirectory {
     try {
       return new EtcdDirectory(paths, bookmark);
     } catch (error) {
@@ -67,13 +67,13 @@ export class EtcdDirectory {
 
   /** @throws {DamagedLogError | DamagedDatabaseError} etcd itself would not start with these data, or the bookmark is of no use. */
   constructor(
-    readonly places: EtcdPlaces,
+    readonly paths: EtcdPaths,
     readonly bookmark?: LogBookmark,
   ) {
-    this.log = openLog(places, logNames(places), bookmark);
-    const snapshot = newestSnapshot(places.snapshots, this.log);
+    this.log = openLog(paths, logNames(paths), bookmark);
+    const snapshot = newestSnapshot(paths.snapshots, this.log);
     this.snapshotIndex = snapshot?.at.index ?? 0;
-    this.databasePath = findDatabasePath(places.snapshots, this.snapshotIndex);
+    this.databasePath = findDatabasePath(paths.snapshots, this.snapshotIndex);
     const entries = this.log.outline(this.snapshotIndex);
 
     const { last = { term: 0, index: 0 } } = this.log;
@@ -118,7 +118,7 @@ export class EtcdDirectory {
   hasBookmark(bookmark: LogBookmark): boolean {
     if (JSON.stringify(bookmark) === JSON.stringify(this.bookmark)) return true;
     try {
-      return openLog(this.places, logNames(this.places), bookmark).memberId === this.memberId;
+      return openLog(this.paths, logNames(this.paths), bookmark).memberId === this.memberId;
     } catch (error) {
       if (error instanceof CorruptLogError) return false;
       throw error;
@@ -127,16 +127,16 @@ export class EtcdDirectory {
 
   /** Whether etcd has deleted the file of its log in which `bookmark` is. */
   hasPurged(bookmark: LogBookmark): boolean {
-    return logNames(this.places).every((name) => name.slice(0, 16) > bookmark.file.slice(0, 16));
+    return logNames(this.paths).every((name) => name.slice(0, 16) > bookmark.file.slice(0, 16));
   }
 
   /** Returns a log with all entries after `index`, if at most `filesMax` files must be read for it. */
   logAfter(index: number, filesMax: number): EtcdLog | undefined {
     if (this.log.covers(index, this.last.index)) return this.log;
-    const names = logNames(this.places);
+    const names = logNames(this.paths);
     const first = names.findLastIndex((name) => Number.parseInt(name.slice(17), 16) <= index + 1);
     if (first < 0 || names.length - first > filesMax) return undefined;
-    const log = openLog(this.places, names.slice(first));
+    const log = openLog(this.paths, names.slice(first));
     return log.covers(index, this.last.index) ? log : undefined;
   }
 
@@ -146,7 +146,7 @@ export class EtcdDirectory {
 }
 
 /** Reads only the last file with entries, because this happens at every start. */
-export function lastLogFile(paths: Pick<EtcdPlaces, "log">): EtcdLog | undefined {
+export function lastLogFile(paths: Pick<EtcdPaths, "log">): EtcdLog | undefined {
   for (const name of logNames(paths).reverse()) {
     try {
       const file = openLog(paths, [name]);
@@ -161,11 +161,11 @@ export function lastLogFile(paths: Pick<EtcdPlaces, "log">): EtcdLog | undefined
 }
 
 /** Returns the names of the WAL files, in order. */
-function logNames({ log }: Pick<EtcdPlaces, "log">): string[] {
+function logNames({ log }: Pick<EtcdPaths, "log">): string[] {
   return namesIn(log).filter(isLogFileName).sort();
 }
 
-function openLog({ log }: Pick<EtcdPlaces, "log">, names: readonly string[], from?: LogBookmark): EtcdLog {
+function openLog({ log }: Pick<EtcdPaths, "log">, names: readonly string[], from?: LogBookmark): EtcdLog {
   const files = names.map((name) => ({
     name,
     read: (offset: number) => readLogFile(join(log, name), offset),

@@ -27,7 +27,7 @@ import {
   TAKEOVER_FILE,
 } from "@quorate/member-folder";
 import { namesIn } from "@quorate/options";
-import { EtcdDirectory, etcdPlaces, lastLogFile } from "./etcd-folder";
+import { EtcdDirectory, etcdPaths, lastLogFile } from "./etcd-folder";
 import { isSeenRestore } from "./seen-restore";
 import { isMark, takeoverMarkOf, marksIn } from "./takeover-mark";
 import { readTakeover } from "./takeover-record";
@@ -88,7 +88,7 @@ function recordIn(directory: string): MemberRecord {
 }
 
 function inspectEtcdFiles({ directory, walDir }: MemberDirectoryOptions): EtcdFiles {
-  const paths = etcdPlaces(directory, walDir);
+  const paths = etcdPaths(directory, walDir);
   const database = join(paths.snapshots, "db");
   return lazyFields({
     log: () => (isEtcdDirectory(directory) ? lastLogFile(paths) : undefined),

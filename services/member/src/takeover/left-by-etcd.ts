@@ -3,7 +3,7 @@ import { asError } from "@quorate/base";
 import { StoredMemberError } from "@quorate/member-folder";
 import { StorageLockedError } from "@quorate/storage";
 import { lockHolder } from "../folder/lock-holder";
-import { etcdPlaces, EtcdDirectory } from "./etcd-folder";
+import { etcdPaths, EtcdDirectory } from "./etcd-folder";
 import { preparedBookmark } from "./prepared-record";
 import { isUnusedRestore } from "./restored-folder";
 import { stalenessAt } from "./stale-database";
@@ -33,7 +33,7 @@ export function readEtcdDirectory(options: EtcdDirectoryOptions): EtcdDirectory 
 }
 
 function read({ directory, walDir }: EtcdDirectoryOptions): EtcdDirectory {
-  const paths = etcdPlaces(directory, walDir);
+  const paths = etcdPaths(directory, walDir);
   const holder = lockHolder(join(paths.snapshots, "db"));
   if (holder !== undefined)
     throw new StorageLockedError(

@@ -18,7 +18,7 @@ import { StorageCorruptionError, StorageOpenError } from "@quorate/storage";
 import { tryLock } from "../folder/file-lock";
 import { lockHolder } from "../folder/lock-holder";
 import type { MemberOptions } from "../options/member-options";
-import { EtcdDirectory, etcdPlaces } from "./etcd-folder";
+import { EtcdDirectory, etcdPaths } from "./etcd-folder";
 import { askEtcdForHash } from "./etcd-hash";
 import {
   STEP_BYTES,
@@ -114,7 +114,7 @@ export async function readRunningEtcd(
   options: MemberOptions,
   bookmark: LogBookmark | undefined,
 ): Promise<EtcdDirectory> {
-  const paths = etcdPlaces(givenDirectory(options), options.walDir);
+  const paths = etcdPaths(givenDirectory(options), options.walDir);
   for (let attempt = 1; ; attempt += 1) {
     try {
       return EtcdDirectory.read(paths, bookmark);

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { InputFile } from "@quorate/etcd-data";
 import { RESTORED_TERM } from "@quorate/lifecycle";
 import { changeRecord, hasTakenOver, isEtcdDirectory, ownDirectoryIn, readRecord } from "@quorate/member-folder";
-import { etcdPlaces, lastLogFile } from "./etcd-folder";
+import { etcdPaths, lastLogFile } from "./etcd-folder";
 import { writeInto } from "./stale-database";
 
 const MARKER_TEXT = Buffer.from("A member of Quorate has gone on from this database. It lacks all writes since.");
@@ -29,7 +29,7 @@ export function isSeenRestore(databasePath: string): boolean {
 export function markRestore(directory: string, walDir: string | undefined): void {
   const nodeDir = join(ownDirectoryIn(directory), "member");
   if (readRecord(nodeDir).etcdRestore.isMarked === true) return;
-  const paths = etcdPlaces(directory, walDir);
+  const paths = etcdPaths(directory, walDir);
   const log = isEtcdDirectory(directory) ? lastLogFile(paths) : undefined;
   const entries = hasTakenOver(directory) ? [log?.last] : (log?.snapshots ?? []);
   const isRestored = entries.some((entry) => entry?.term === RESTORED_TERM);

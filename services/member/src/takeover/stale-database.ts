@@ -3,12 +3,12 @@ import { closeSync, fstatSync, fsyncSync, futimesSync, openSync, writeSync } fro
 import { join } from "node:path";
 import { DatabaseReader, InputFile, staleMarkFor, stalenessOf, type Staleness } from "@quorate/etcd-data";
 import { hasTakenOver, isEtcdDirectory } from "@quorate/member-folder";
-import { etcdPlaces } from "./etcd-folder";
+import { etcdPaths } from "./etcd-folder";
 
 /** Marks the database that etcd has left in a directory that was taken over. See `stale-mark.ts`. @throws The file can't be read or written. */
 export function markStaleDatabase(directory: string): void {
   if (!hasTakenOver(directory) || !isEtcdDirectory(directory)) return;
-  using file = new InputFile(join(etcdPlaces(directory).snapshots, "db"));
+  using file = new InputFile(join(etcdPaths(directory).snapshots, "db"));
   const reader = new DatabaseReader(file);
   if (stalenessOf(reader, file.readAt) !== "left-behind") writeInto(file.path, staleMarkFor(reader));
 }

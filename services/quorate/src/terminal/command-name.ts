@@ -3,14 +3,14 @@ import { dirname, join, resolve } from "node:path";
 import { findProgram, searchedDirectories } from "@quorate/programs";
 import { wordBytes } from "./word-bytes";
 
-export interface CommandPlace {
+export interface CommandEnvironment {
   readonly env: NodeJS.ProcessEnv;
   /** The directory that contains `services`. */
   readonly root: string;
 }
 
 /** Returns how the user calls this program, for hints that can be pasted into the shell. */
-export function commandName({ env, root }: CommandPlace = { env: process.env, root: programRoot() }): string {
+export function commandName({ env, root }: CommandEnvironment = { env: process.env, root: programRoot() }): string {
   // npm sets these variables for `npx quorate` and `npm run quorate`.
   if (env.npm_command === "exec") return "npx quorate";
   // Packages don't contain this file.

@@ -11,7 +11,7 @@ import {
 } from "@quorate/storage";
 import {
   MemorySnapshotStorage,
-  MemoryStatePlace,
+  MemoryStateDisks,
 } from "../../../../libs/storage/testing/memory-snapshot-storage";
 import {
   decodeFeedBatch,
@@ -33,7 +33,7 @@ import { ApplierActor } from "./applier-actor";
 
 const TERM = 3 as Term;
 
-function build(place = new MemoryStatePlace<StateColumn>(STATE_COLUMNS), crashes = NO_CRASHES, memory = {}) {
+function build(place = new MemoryStateDisks<StateColumn>(STATE_COLUMNS), crashes = NO_CRASHES, memory = {}) {
   const time = new VirtualTime();
   const state = new AppliedState({ storage: new MemorySnapshotStorage(place, 0 as LogIndex) });
   const reports: ApplierReport[] = [];

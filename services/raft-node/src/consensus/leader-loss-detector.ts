@@ -79,7 +79,7 @@ export class LeaderLossDetector {
   /** Schedules early campaigns at the start of this member. If the whole cluster has just started there is no leader, and the voters need not wait for their election timeouts. A campaign against a live leader is harmless, because the other members refuse their votes. */
   started(term: Term): void {
     const { firstMs, nextMs, campaignsMax } = AFTER_START;
-    const { place: rank, count } = this.#rankAmong(this.dependencies.voters());
+    const { rank, count } = this.#rankAmong(this.dependencies.voters());
     if (rank < 0) return;
     this.#lostLeaderTerm = term;
     this.#campaignAfter(firstMs + rank * nextMs, count * nextMs, term, campaignsMax);
@@ -131,7 +131,7 @@ export class LeaderLossDetector {
       term,
     });
     raft.tell({ kind: "leader-lost", leader, term });
-    const { place: rank, count } = this.#rankAmong(voters().filter((id) => id !== leader));
+    const { rank, count } = this.#rankAmong(voters().filter((id) => id !== leader));
     if (rank < 0) return;
     this.#lostLeaderTerm = term;
     this.#campaignTimer?.cancel();
@@ -140,9 +140,9 @@ export class LeaderLossDetector {
   }
 
   /** Returns this member's rank in the order in which voters campaign, so that they don't split the vote. `rank` is -1 if it is not among `voters`. */
-  #rankAmong(voters: readonly MemberId[]): { readonly place: number; readonly count: number } {
+  #rankAmong(voters: readonly MemberId[]): { readonly rank: number; readonly count: number } {
     const inOrder = [...voters].sort((a, b) => (a < b ? -1 : 1));
-    return { place: inOrder.indexOf(this.options.memberId), count: inOrder.length };
+    return { rank: inOrder.indexOf(this.options.memberId), count: inOrder.length };
   }
 
   #campaignAfter(ms: number, everyMs: number, term: Term, times: number): void {

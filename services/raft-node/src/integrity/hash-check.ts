@@ -35,7 +35,7 @@ export class HashCheck {
   #isRunning = false;
   #rounds = 0;
   /** The position of the store at the last check. Members that keep up have applied it by now. */
-  #lastPosition: HashPlace | undefined;
+  #lastPosition: HashRange | undefined;
 
   constructor(
     private readonly options: HashCheckOptions,
@@ -98,7 +98,7 @@ export class HashCheck {
     });
   }
 
-  #startCheck(range: HashPlace): void {
+  #startCheck(range: HashRange): void {
     const { logger, view, judged } = this.dependencies;
     const { incoming, learners } = view().raft.configuration;
     this.#isRunning = true;
@@ -122,7 +122,7 @@ export class HashCheck {
   /** Compares the current key-values. If they are equal, it also compares the history before them. */
   #compare(
     members: readonly MemberId[],
-    range: HashPlace,
+    range: HashRange,
     timeoutMs: number,
     done: (comparison: Comparison) => void,
   ): void {
@@ -148,12 +148,12 @@ interface Comparison {
   readonly isCompared: boolean;
 }
 
-function describeMismatch({ revision }: HashPlace): string {
+function describeMismatch({ revision }: HashRange): string {
   return `key-values differ at revision ${revision}: their hashes are not equal`;
 }
 
 /** The range that a hash covers. Hashes of different ranges can't be compared. */
-export interface HashPlace {
+export interface HashRange {
   readonly revision: Revision;
   /** The beginning of the history that "hash-kv" covers. */
   readonly compactRevision: Revision;
@@ -170,7 +170,7 @@ export type HashKind = "hash-kv" | "hash-state";
 export function askHashes(
   members: readonly MemberId[],
   kind: HashKind,
-  range: HashPlace,
+  range: HashRange,
   dependencies: { readonly transport: Transport; readonly subjects: Subjects },
   timeoutMs: number,
   done: (hashes: ReadonlyMap<MemberId, number>) => void,

@@ -24,7 +24,7 @@ import {
   anchorOf,
   hasBegun,
   isPlacingData,
-  placeStagedData,
+  installStagedData,
   readNodeDirectory,
   STAGED_DATA,
   SUCCESSION_FILE,
@@ -45,7 +45,7 @@ import type { Applicant } from "../healing/heal-messages";
 import { shownPeerUrls, type GivenNodeOptions } from "../options";
 import { connectToBroker } from "../startup/connect-to-broker";
 import { claimMember } from "../startup/member-claim";
-import { placeOfInitialBackup, stageInitialBackup } from "../startup/restore/initial-backup";
+import { initialBackupLocation, stageInitialBackup } from "../startup/restore/initial-backup";
 import { judgeInitialBackup } from "../startup/restore/later-backups";
 import { recoverInPlace } from "./recover-in-place";
 import { BootstrapPeers } from "./founders";
@@ -179,7 +179,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
         using _variables = this.#useInitialBackupVariables();
         const warn = (text: string): void => this.#dependencies.logger.warn(text);
         this.#initialBackup ??= await judgeInitialBackup(
-          placeOfInitialBackup(this.options),
+          initialBackupLocation(this.options),
           this.flags(),
           warn,
         );
@@ -203,7 +203,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
         });
       case "initial-backup":
         if (isPlacingData(dataDir) || (await this.stageBackup(join(dataDir, STAGED_DATA))))
-          placeStagedData(dataDir);
+          installStagedData(dataDir);
         return;
       case "recovery-by-restore":
       case "settling":

@@ -6,15 +6,15 @@ import {
   withoutOrder,
   type QueryResponses,
   type Corruption,
-  type InPlaceOrder,
+  type RecoveryIntent,
   type Obstacle,
 } from "@quorate/lifecycle";
 import {
   LOG_DIRECTORY,
   readNodeDirectory,
-  readInPlaceOrder,
-  removeInPlaceOrder,
-  type DataPlace,
+  readInPlaceIntent,
+  removeInPlaceIntent,
+  type DataDirectoryHandle,
 } from "@quorate/member-folder";
 import type { HardState } from "@quorate/raft";
 import { StorageLockedError, type LogIdentity, type LogStart, type LogStorage } from "@quorate/storage";
@@ -26,11 +26,11 @@ import { planInPlaceRecovery } from "../startup/force-new-cluster/plan-new-clust
 import { ownerAndEndOf } from "./measure-data";
 
 /** The outcome of an in-place recovery. If `obstacle` is set, it says why the recovery intent was dropped. */
-export type InPlaceOutcome = { readonly order: InPlaceOrder; readonly obstacle: Obstacle | undefined };
+export type InPlaceOutcome = { readonly order: RecoveryIntent; readonly obstacle: Obstacle | undefined };
 
 /** The files beside the log and the record. The simulation keeps them in memory. */
 export interface InPlaceFiles {
-  readOrder(): InPlaceOrder | undefined;
+  readOrder(): RecoveryIntent | undefined;
   removeOrder(): void;
   corruption(): Corruption | undefined;
   logEnd(start: LogStart): QueryResponses["log"];
@@ -43,7 +43,7 @@ export interface InPlaceFiles {
  * @returns "locked": another process has the log open. `undefined`: there is no recovery intent any more.
  */
 export async function recoverInPlace(
-  records: Pick<DataPlace, "nodeDir" | "read" | "write">,
+  records: Pick<DataDirectoryHandle, "nodeDir" | "read" | "write">,
 ): Promise<InPlaceOutcome | "locked" | undefined> {
   const { nodeDir } = records;
   let failure: unknown;
@@ -54,8 +54,8 @@ export async function recoverInPlace(
   // Corruption is left to the start, which reports it. After any other failure, such as a full disk, the recovery intent must stay.
   if (log === undefined && !isCorruption(failure)) throw failure;
   return await continueLog(log, records, {
-    readOrder: () => readInPlaceOrder(nodeDir),
-    removeOrder: () => removeInPlaceOrder(nodeDir),
+    readOrder: () => readInPlaceIntent(nodeDir),
+    removeOrder: () => removeInPlaceIntent(nodeDir),
     corruption: () => readNodeDirectory(nodeDir).corruption,
     logEnd: ownerAndEndOf,
     reanchor: (...args) => reanchor(nodeDir, ...args),
@@ -69,7 +69,7 @@ export async function recoverInPlace(
  */
 export async function continueLog(
   log: LogStorage | undefined,
-  records: Pick<DataPlace, "read" | "write">,
+  records: Pick<DataDirectoryHandle, "read" | "write">,
   files: InPlaceFiles,
   tokenKey = drawTokenKey(),
 ): Promise<InPlaceOutcome | undefined> {

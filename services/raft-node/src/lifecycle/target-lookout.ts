@@ -17,7 +17,7 @@ export class TargetLookout implements Disposable {
   #variables: Disposable | undefined;
 
   constructor(
-    private readonly place: { readonly target: string; readonly cluster: string },
+    private readonly location: { readonly target: string; readonly cluster: string },
     private readonly clock: Clock,
     private readonly list: typeof listBackupIds = listBackupIds,
   ) {}
@@ -39,7 +39,7 @@ export class TargetLookout implements Disposable {
 
   async #refresh(): Promise<void> {
     this.#variables ??= useTargetVariables(process.env);
-    this.last = await this.list(this.place).then(
+    this.last = await this.list(this.location).then(
       (ids) => ({ kind: "listed", last: lastBackupOf(ids), listedAt: Date.now() }),
       (error: unknown) => ({ kind: "unreadable", problem: messageOf(error).replace(/\.$/, "") }),
     );

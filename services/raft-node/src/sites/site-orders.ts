@@ -1,6 +1,6 @@
 import { hexId, messageOf, type ActorRef, type Clock } from "@quorate/base";
 import type { Lag } from "@quorate/inspection";
-import { orderFor, type MemberRecord, type InPlaceOrder } from "@quorate/lifecycle";
+import { orderFor, type MemberRecord, type RecoveryIntent } from "@quorate/lifecycle";
 import { isSameCluster, type Lineage } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
 import {
@@ -47,7 +47,7 @@ export interface SiteOrdersDependencies {
     /** Stores the cluster ids of the proposed failovers in the member's record. */
     note(proposals: readonly bigint[]): Promise<void>;
     /** Stores the recovery intent, and lets this member restart soon. */
-    begin(intent: InPlaceOrder): Promise<void>;
+    begin(intent: RecoveryIntent): Promise<void>;
   };
 }
 
@@ -245,7 +245,7 @@ export class SiteOrders {
     clusterId: bigint,
     { abandoned, sites }: NonNullable<SiteQuery["begin"]>,
     { last, revision }: SiteReport,
-  ): InPlaceOrder {
+  ): RecoveryIntent {
     const at = this.dependencies.wallClock();
     // This member may lack the entry of the last recovery, whose revisions clients have seen.
     const newest = Math.max(revision, this.lineage.ancestors[0]?.nextRevision ?? 0);

@@ -5,7 +5,7 @@ import type { LogIndex, MemberId } from "@quorate/raft";
 import { STATE_COLUMNS, type Command, type StateColumn } from "@quorate/state-machine";
 import {
   MemorySnapshotStorage,
-  MemoryStatePlace,
+  MemoryStateDisks,
 } from "../../../../libs/storage/testing/memory-snapshot-storage";
 import { putRequest } from "../../../../libs/mvcc/testing/requests";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
@@ -30,7 +30,7 @@ function build(options: Partial<ChunkOptions> = {}) {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const subjects = new Subjects(parseClusterName("c"));
-  const storage = new MemorySnapshotStorage(new MemoryStatePlace<StateColumn>(STATE_COLUMNS), 0 as LogIndex);
+  const storage = new MemorySnapshotStorage(new MemoryStateDisks<StateColumn>(STATE_COLUMNS), 0 as LogIndex);
   const state = new AppliedState({ storage });
   const lane = new SnapshotHandler(
     { chunkBytesMax: 100, windowChunks: 8, ...options },

@@ -4,7 +4,7 @@ import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import {
   MemorySnapshotStorage,
-  MemoryStatePlace,
+  MemoryStateDisks,
 } from "../../../../libs/storage/testing/memory-snapshot-storage";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import { SILENT_LOGGER } from "@quorate/telemetry";
@@ -34,7 +34,7 @@ function build(options: { readonly rows: number; readonly tamper?: (chunk: Uint8
   const subjects = new Subjects(parseClusterName("c"));
   const lane = (name: string, reports: (report: SnapshotReport) => void) => {
     const storage = new MemorySnapshotStorage(
-      new MemoryStatePlace<StateColumn>(STATE_COLUMNS),
+      new MemoryStateDisks<StateColumn>(STATE_COLUMNS),
       0 as LogIndex,
     );
     const state = new AppliedState({ storage });

@@ -6,20 +6,20 @@ import type { WatcherSpec } from "@quorate/watch";
 import { decodeWatchRequest } from "@quorate/wire";
 
 /** The position at which a watch resumes: at `revision`, after the first `events` events of it that the watch has sent. Messages show it as one string, `125` or `125.3`, so that subscribers have only one value to keep. */
-export interface EventPlace {
+export interface ResumePosition {
   /** 0: from now on. */
   readonly revision: Revision;
   readonly events: number;
 }
 
-export const NOW: EventPlace = { revision: 0 as Revision, events: 0 };
+export const NOW: ResumePosition = { revision: 0 as Revision, events: 0 };
 
-export function textOfPlace({ revision, events }: EventPlace): string {
+export function formatResumePosition({ revision, events }: ResumePosition): string {
   return events === 0 ? `${revision}` : `${revision}.${events}`;
 }
 
 /** Parses a position such as `125.3`. Returns `undefined` if the text is invalid. */
-export function placeOf(text: string): EventPlace | undefined {
+export function parseResumePosition(text: string): ResumePosition | undefined {
   const match = /^(\d{1,16})(?:\.(\d{1,16}))?$/.exec(text);
   if (match === null) return undefined;
   const [, revision, events = "0"] = match;
@@ -30,7 +30,7 @@ export function placeOf(text: string): EventPlace | undefined {
 /** A watch that a plain NATS client asks for in JSON. */
 export interface JsonWatchRequest {
   readonly spec: WatcherSpec;
-  readonly from: EventPlace;
+  readonly from: ResumePosition;
   /** Repeated in each message. 0: left out. */
   readonly watchId: bigint;
   readonly encoding: JsonEncoding;
@@ -94,9 +94,9 @@ function toWatchRequest(json: JsonValue, encoding: JsonEncoding): JsonWatchReque
   return { spec: { range, prevKv, noPut, noDelete }, from: parseStartRevision(start), watchId, encoding };
 }
 
-function parseStartRevision(start: JsonValue | undefined): EventPlace {
+function parseStartRevision(start: JsonValue | undefined): ResumePosition {
   if (start === undefined || start === null) return NOW;
-  const position = typeof start === "object" || typeof start === "boolean" ? undefined : placeOf(`${start}`);
+  const position = typeof start === "object" || typeof start === "boolean" ? undefined : parseResumePosition(`${start}`);
   if (position !== undefined) return position;
   throw new JsonRequestError(
     `start_revision: it must be a revision, or the next_revision of a message, not ${describeValue(start)}`,

@@ -1,7 +1,7 @@
 import { invariant } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { WatchItem } from "@quorate/watch";
-import { type EventPlace, NOW, textOfPlace, type JsonWatchRequest } from "./json-request";
+import { type ResumePosition, NOW, formatResumePosition, type JsonWatchRequest } from "./json-request";
 import { GrpcCode } from "@quorate/grpc";
 import { messageToJson, type JsonValue, type RevisionTraces, type WatchOrigin } from "@quorate/protocol";
 import type { Refusal } from "../watch-permissions";
@@ -26,9 +26,9 @@ export class JsonWatch {
   #sequence = 0;
   #bytes = 0;
   /** Where the subscriber resumes after the last message. */
-  #resumePosition: EventPlace;
+  #resumePosition: ResumePosition;
   /** The revision of the last event, and how many events of it have come. */
-  #lastEvent: EventPlace = NOW;
+  #lastEvent: ResumePosition = NOW;
   #isCreated = false;
 
   constructor(
@@ -142,7 +142,7 @@ export class JsonWatch {
   get #resumeFields(): { readonly [name: string]: JsonValue } {
     const { watchId } = this.#request;
     const id = watchId === 0n ? {} : { watch_id: `${watchId}` };
-    return this.#resumePosition.revision === 0 ? id : { next_revision: textOfPlace(this.#resumePosition), ...id };
+    return this.#resumePosition.revision === 0 ? id : { next_revision: formatResumePosition(this.#resumePosition), ...id };
   }
 }
 

@@ -45,7 +45,7 @@ interface CallNode<Operation> {
   readonly entry: SearchEntry<Operation>;
   readonly at: number;
   /** Its position among all calls and returns. */
-  readonly place: number;
+  readonly position: number;
   readonly partner: ReturnNode<Operation>;
   previous: Node<Operation>;
   next: Node<Operation>;
@@ -54,7 +54,7 @@ interface CallNode<Operation> {
 interface ReturnNode<Operation> {
   readonly kind: "return";
   readonly entry: SearchEntry<Operation>;
-  readonly place: number;
+  readonly position: number;
   previous: Node<Operation>;
   next: Node<Operation>;
 }
@@ -73,7 +73,7 @@ interface UnknownGroup<Operation> {
   readonly members: readonly {
     readonly entry: SearchEntry<Operation>;
     readonly at: number;
-    readonly place: number;
+    readonly position: number;
   }[];
   used: number;
 }
@@ -185,7 +185,7 @@ export class HistorySearch<Operation, State> {
     for (; group < this.#groups.length; group += 1) {
       const { members, used } = this.#groups[group]!;
       const first = members[used];
-      if (first === undefined || first.place > node.place) continue;
+      if (first === undefined || first.position > node.position) continue;
       const state = this.model.step(this.#state, first.entry.operation);
       // An operation without an effect here can just as well be left out.
       if (state === undefined || this.model.equal(state, this.#state) || !this.#isNew(first.at, state))
@@ -274,12 +274,12 @@ function buildTimeline<Operation>(entries: readonly SearchEntry<Operation>[]): {
   moments.forEach(({ entry, at, isCall }, position) => {
     if (entry.returnedAt === undefined) {
       const group = groups.get(entry.sameAs) ?? [];
-      group.push({ entry, at, place: position });
+      group.push({ entry, at, position });
       groups.set(entry.sameAs, group);
     } else if (isCall) {
-      const partner = { kind: "return", entry, place: returnPositions.get(at)! } as ReturnNode<Operation>;
+      const partner = { kind: "return", entry, position: returnPositions.get(at)! } as ReturnNode<Operation>;
       returns.set(at, partner);
-      append(end, { kind: "call", entry, at, place: position, partner } as CallNode<Operation>);
+      append(end, { kind: "call", entry, at, position, partner } as CallNode<Operation>);
     } else {
       append(end, returns.get(at)!);
     }

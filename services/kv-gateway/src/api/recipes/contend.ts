@@ -68,7 +68,7 @@ export async function contend(
 }
 
 /** Identifies the queue entry that a request waits for, so that retries can be recognized. A request without a lease has no such id, because each gets an entry of its own. */
-export function placeOf({ name, lease }: Pick<v3lockpb.LockRequest, "name" | "lease">): string | undefined {
+export function queueEntryId({ name, lease }: Pick<v3lockpb.LockRequest, "name" | "lease">): string | undefined {
   const id = signedId(lease);
   return id === 0n ? undefined : `${id} ${binaryString(name)}`;
 }

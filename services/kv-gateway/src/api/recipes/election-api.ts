@@ -5,7 +5,7 @@ import { saturatingNumber, signedId, v3electionpb, wireId } from "@quorate/proto
 import type { ApiMethod } from "../../call/api-method";
 import type { StreamMethod } from "../../call/stream-method";
 import type { WatchApi } from "../watch/watch-api";
-import { contend, placeOf, withdraw, type ContendDependencies } from "./contend";
+import { contend, queueEntryId, withdraw, type ContendDependencies } from "./contend";
 import { LeaderObservation } from "./leader-observation";
 import type { RecipeCalls } from "./recipe-calls";
 import { RecipeError, leaseOf } from "./recipe-store";
@@ -50,7 +50,7 @@ export class ElectionApi {
         const leader = { name, key, rev: createRevision, lease: wireId(lease) };
         return CampaignResponse.encode({ header: wireHeader(joinHeader), leader }).finish();
       },
-      placeOf,
+      queueEntryId,
     );
     this.proclaim = calls.method("ProclaimRequest", ProclaimRequest, async ({ leader, value }, caller) => {
       const contender = toContender(leader);

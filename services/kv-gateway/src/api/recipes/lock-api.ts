@@ -2,7 +2,7 @@ import { EMPTY_BYTES } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import { signedId, v3lockpb } from "@quorate/protocol";
 import type { ApiMethod } from "../../call/api-method";
-import { contend, placeOf, type ContendDependencies } from "./contend";
+import { contend, queueEntryId, type ContendDependencies } from "./contend";
 import type { RecipeCalls } from "./recipe-calls";
 import { leaseOf } from "./recipe-store";
 import { wireHeader } from "./wire-messages";
@@ -37,7 +37,7 @@ export class LockApi {
         const { contender, header } = await contend(contendRequest, dependencies, caller);
         return v3lockpb.LockResponse.encode({ header: wireHeader(header), key: contender.key }).finish();
       },
-      placeOf,
+      queueEntryId,
     );
     this.unlock = calls.method("UnlockRequest", v3lockpb.UnlockRequest, async ({ key }, caller) => {
       const header = await store.deleteKey(key, caller);

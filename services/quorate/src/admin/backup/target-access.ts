@@ -84,10 +84,10 @@ async function resolveClusterName(store: BlobStore, flags: StoreFlags): Promise<
   const names = clusters.map((name) => `"${name}"`).join(", ");
   throw requested
     ? new CommandError(
-        `There are no backups of the cluster "${requested}" in ${store.place}, only of ${names}. Give another --cluster.`,
+        `There are no backups of the cluster "${requested}" in ${store.location}, only of ${names}. Give another --cluster.`,
       )
     : usageError(
-        `There are backups of several clusters in ${store.place}: ${names}. Choose one with --cluster.`,
+        `There are backups of several clusters in ${store.location}: ${names}. Choose one with --cluster.`,
       );
 }
 

@@ -3,23 +3,23 @@ import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { hexId, parseHexId } from "@quorate/base";
 import {
-  inPlaceOrderFor,
+  createInPlaceIntent,
   keepOrderFor,
   replacedCopies,
   urlsOf,
   votersToRegain,
-  type InPlaceOrder,
+  type RecoveryIntent,
   type KeepPlan,
   type NewClusterPlan,
 } from "@quorate/lifecycle";
 import { orderedAt } from "@quorate/lineage";
 import { stage, stageFrom, writeOrder, type RecoveryOrder } from "@quorate/member";
 import {
-  dataPlaceAt,
+  dataDirectoryHandle,
   drawClusterId,
   freeFormerName,
-  writeInPlaceOrder,
-  type DataPlace,
+  writeInPlaceIntent,
+  type DataDirectoryHandle,
 } from "@quorate/member-folder";
 import type { OpenRestorePoint } from "../restore/restore-point";
 import { RowProgress } from "../restore/row-progress";
@@ -31,7 +31,7 @@ import { deleteWitnessObjects } from "./witness-lines";
 
 /** Carries out `quorate recover --keep`: makes this side of a split brain the surviving cluster. */
 export async function keepSide(plan: KeepPlan): Promise<void> {
-  const dataDir = dataPlaceAt(plan.directory.path);
+  const dataDir = dataDirectoryHandle(plan.directory.path);
   const wasRunning = holderOf(dataDir.directory) !== undefined;
   await finishRecovery(dataDir, storeInPlaceIntent(dataDir, keepOrderFor(plan, Date.now())), wasRunning);
   say("Kept: the members of the other side join this one once they reach this member.");
@@ -46,7 +46,7 @@ export async function makeNewCluster(
   plan: NewClusterPlan,
   backup: OpenRestorePoint | undefined,
 ): Promise<void> {
-  const dataDir = dataPlaceAt(plan.directory.path);
+  const dataDir = dataDirectoryHandle(plan.directory.path);
   const wasRunning = holderOf(dataDir.directory) !== undefined;
   const clusterId = drawClusterId(true);
   mkdirSync(dataDir.directory, { recursive: true, mode: 0o700 });
@@ -54,7 +54,7 @@ export async function makeNewCluster(
   const restoreIntent = plan.isInPlace ? undefined : buildRestoreIntent(plan, clusterId, backup);
   const expected = restoreIntent
     ? await storeRestoreIntent(plan, restoreIntent, backup)
-    : storeInPlaceIntent(dataDir, inPlaceOrderFor(plan, clusterId, Date.now()));
+    : storeInPlaceIntent(dataDir, createInPlaceIntent(plan, clusterId, Date.now()));
   // The witness is deleted before the wait, which an operator may interrupt. The next run would find only the recovery intent, and not the witness.
   say(...(await deleteWitnessObjects(plan.survey, plan.clone !== undefined)));
   await finishRecovery(dataDir, expected, wasRunning);
@@ -66,8 +66,8 @@ export async function makeNewCluster(
   );
 }
 
-function storeInPlaceIntent({ nodeDir }: DataPlace, intent: InPlaceOrder): Expected {
-  writeInPlaceOrder(nodeDir, intent);
+function storeInPlaceIntent({ nodeDir }: DataDirectoryHandle, intent: RecoveryIntent): Expected {
+  writeInPlaceIntent(nodeDir, intent);
   return { clusterId: intent.lineage.clusterId, at: orderedAt(intent.lineage) };
 }
 

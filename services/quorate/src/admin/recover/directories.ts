@@ -5,7 +5,7 @@ import type { S3Files } from "@quorate/backup";
 import { hasErrorCode } from "@quorate/base";
 import type { RecoveryDirectory } from "@quorate/lifecycle";
 import { defaultDirectories, ownerOf } from "@quorate/member";
-import { anchorOf, dataPlaceAt } from "@quorate/member-folder";
+import { anchorOf, dataDirectoryHandle } from "@quorate/member-folder";
 import { readSources } from "@quorate/raft-node";
 import { readableMember } from "../../connection/installation";
 import { becomeServiceUser } from "../../connection/service-user";
@@ -14,7 +14,7 @@ import { hasUnfinished } from "./finish-recovery";
 import { holderOf } from "./survey";
 
 export function readDirectory(path: string): RecoveryDirectory {
-  const dataDir = dataPlaceAt(path);
+  const dataDir = dataDirectoryHandle(path);
   return {
     path,
     record: dataDir.read(),

@@ -14,7 +14,7 @@ import {
 import { hideQuotedCredentials, messageOf, parseHexId, pushAll } from "@quorate/base";
 import { BACKUP, withName, type SurveyResponse } from "@quorate/lifecycle";
 import type { ClusterIdentity } from "@quorate/lineage";
-import { anchorOf, dataPlaceAt } from "@quorate/member-folder";
+import { anchorOf, dataDirectoryHandle } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
 import { CommandError } from "../../terminal/command-error";
 import { addressOf } from "../../connection/s3-settings";
@@ -137,7 +137,7 @@ async function findBackupsInTarget(
 
 /** Reads the identity of the cluster whose data are in a directory. The record of a separate raft-node may lack the cluster's name. */
 function readClusterIdentity(directory: string): (ClusterIdentity & { readonly name: string | undefined }) | undefined {
-  const dataDir = dataPlaceAt(directory);
+  const dataDir = dataDirectoryHandle(directory);
   const { identity, lineage } = dataDir.read();
   const clusterId = identity?.clusterId ?? anchorOf(dataDir.nodeDir)?.clusterId;
   return clusterId === undefined ? undefined : { clusterId, mark: lineage?.mark, name: identity?.cluster };

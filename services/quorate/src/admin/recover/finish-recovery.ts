@@ -2,7 +2,7 @@ import { messageOf, parseHexId, pause } from "@quorate/base";
 import { lineageOf, OBSTACLE_TEXTS } from "@quorate/lifecycle";
 import { orderedAt } from "@quorate/lineage";
 import { carryOutOrder, readOrder, removeOrder } from "@quorate/member";
-import { anchorOf, readInPlaceOrder, removeInPlaceOrder, type DataPlace } from "@quorate/member-folder";
+import { anchorOf, readInPlaceIntent, removeInPlaceIntent, type DataDirectoryHandle } from "@quorate/member-folder";
 import { recoverInPlace } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
 import { holderOf } from "./survey";
@@ -18,13 +18,13 @@ export interface Expected {
   readonly at: number;
 }
 
-export function hasUnfinished({ directory, nodeDir }: DataPlace): boolean {
-  return readOrder(directory) !== undefined || readInPlaceOrder(nodeDir) !== undefined;
+export function hasUnfinished({ directory, nodeDir }: DataDirectoryHandle): boolean {
+  return readOrder(directory) !== undefined || readInPlaceIntent(nodeDir) !== undefined;
 }
 
 /** Carries out the recovery intent that is stored in a data directory. A running member sees the intent too, and restarts. It then does the recovery itself, because it would exit if it found its log locked by this command. The command does the recovery only if the member doesn't come back. */
 export async function finishRecovery(
-  dataDir: DataPlace,
+  dataDir: DataDirectoryHandle,
   expected = readExpectedOutcome(dataDir),
   wasRunning = holderOf(dataDir.directory) !== undefined,
 ): Promise<void> {
@@ -42,7 +42,7 @@ export async function finishRecovery(
     if (outcome === "running" || outcome === "locked") waitedMs += POLL_MS;
     if (waitedMs < STOP_TIMEOUT_MS) continue;
     if (outcome === "running") removeOrder(directory);
-    else removeInPlaceOrder(nodeDir);
+    else removeInPlaceIntent(nodeDir);
     throw new CommandError(
       `The member in ${directory} doesn't answer. Nothing was changed. Stop it, and run the command again.`,
     );
@@ -58,8 +58,8 @@ export async function finishRecovery(
     await pause(POLL_MS);
 }
 
-function readExpectedOutcome({ directory, nodeDir }: DataPlace): Expected {
-  const lineage = readInPlaceOrder(nodeDir)?.lineage;
+function readExpectedOutcome({ directory, nodeDir }: DataDirectoryHandle): Expected {
+  const lineage = readInPlaceIntent(nodeDir)?.lineage;
   return lineage === undefined
     ? { clusterId: parseHexId(readOrder(directory)?.clusterId ?? "0"), at: 0 }
     : { clusterId: lineage.clusterId, at: orderedAt(lineage) };

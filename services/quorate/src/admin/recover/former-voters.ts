@@ -1,9 +1,9 @@
-import { anchorOf, type DataPlace } from "@quorate/member-folder";
+import { anchorOf, type DataDirectoryHandle } from "@quorate/member-folder";
 import { readExpectedVoters, writeExpectedVoters } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
 
 /** Records the number of voters that the recovered cluster should get back. */
-export function noteFormerVoters(dataDir: DataPlace, clusterId: bigint, voters: number): void {
+export function noteFormerVoters(dataDir: DataDirectoryHandle, clusterId: bigint, voters: number): void {
   // An earlier recovery may not have got its voters back yet. If this recovery fails, that cluster must still report them as missing.
   const earlier = expectedVoterCount(dataDir);
   const clusterIds = earlier === undefined ? [clusterId] : [clusterId, anchorOf(dataDir.nodeDir)!.clusterId];
@@ -15,7 +15,7 @@ export function noteFormerVoters(dataDir: DataPlace, clusterId: bigint, voters: 
  *
  * @returns The text to print.
  */
-export function expectVoters(dataDirs: readonly DataPlace[], voters: number, isDryRun: boolean): string {
+export function expectVoters(dataDirs: readonly DataDirectoryHandle[], voters: number, isDryRun: boolean): string {
   const dataDir = dataDirs.find((candidate) => expectedVoterCount(candidate) !== undefined);
   if (dataDir === undefined)
     throw new CommandError(
@@ -27,6 +27,6 @@ export function expectVoters(dataDirs: readonly DataPlace[], voters: number, isD
   return `The cluster now counts as whole with ${change}.`;
 }
 
-function expectedVoterCount({ directory, nodeDir }: DataPlace): number | undefined {
+function expectedVoterCount({ directory, nodeDir }: DataDirectoryHandle): number | undefined {
   return readExpectedVoters(directory, anchorOf(nodeDir)?.clusterId);
 }

@@ -9,7 +9,7 @@ import {
   type RecoveryStep,
   type Survey,
 } from "@quorate/lifecycle";
-import { dataPlaceAt } from "@quorate/member-folder";
+import { dataDirectoryHandle } from "@quorate/member-folder";
 import { RESTORED_REVISION_MAX, revisionAfterFailover } from "@quorate/restore";
 import { Command } from "commander";
 import type { ConnectionFlags } from "../../connection/cluster-address";
@@ -106,7 +106,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
   await becomeOwnerOfAll(directories, flags);
   if (flags.voters !== undefined)
     return say(
-      expectVoters(directories.map(dataPlaceAt), countOf("--voters", flags.voters), flags.dryRun === true),
+      expectVoters(directories.map(dataDirectoryHandle), countOf("--voters", flags.voters), flags.dryRun === true),
     );
   await using stack = new AsyncDisposableStack();
   await new RecoveryRunner(directories, flags, stack).run();
@@ -207,6 +207,6 @@ async function finishEarlierRecovery(directory: string, isDryRun: boolean): Prom
   say(`A recovery in ${directory} was confirmed, and has not finished.`);
   if (isDryRun) return say("Without --dry-run, the command finishes it.");
   say("It goes on now, with the copy that was chosen then.");
-  await finishRecovery(dataPlaceAt(directory));
+  await finishRecovery(dataDirectoryHandle(directory));
   say(`Recovered: the member in ${directory} is the cluster now.`, NEXT_STEPS);
 }

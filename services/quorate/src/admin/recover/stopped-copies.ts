@@ -3,7 +3,7 @@ import { basename, join, relative } from "node:path";
 import { messageOf } from "@quorate/base";
 import type { MemberRecord, SurveyResponse } from "@quorate/lifecycle";
 import {
-  dataPlaceAt,
+  dataDirectoryHandle,
   formerNodeDirectories,
   hasBegun,
   readRecord,
@@ -29,7 +29,7 @@ export async function readStopped(
 /** Reads the quarantined data in a data directory. They are all that is left if the data that replace them are lost too early. */
 export async function readQuarantined(dir: string): Promise<SurveyResponse[]> {
   const nodeDirs = [
-    dataPlaceAt(dir).nodeDir,
+    dataDirectoryHandle(dir).nodeDir,
     ...formerNodeDirectories(dir),
     ...replacedNodeDirectories(dir),
   ];

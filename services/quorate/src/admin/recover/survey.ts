@@ -16,7 +16,7 @@ import {
   type SurveyResponse,
 } from "@quorate/lifecycle";
 import { decodeRetiredCopy, RETIRED_COPY, lockHolder, memberLogin } from "@quorate/member";
-import { anchorOf, dataPlaceAt, hasBegun, LOG_DIRECTORY } from "@quorate/member-folder";
+import { anchorOf, dataDirectoryHandle, hasBegun, LOG_DIRECTORY } from "@quorate/member-folder";
 import { parseListenUrl, socketPathOf } from "@quorate/options";
 import { surveyFromStatus, askForSurvey } from "@quorate/raft-node";
 import { StorageFormatError, StorageFullError } from "@quorate/storage";
@@ -86,7 +86,7 @@ export function surveyLines({ copies, gaps }: Survey): string[] {
 }
 
 async function surveyDirectory(directory: string, flags: ConnectionFlags): Promise<SurveyResponse[]> {
-  const dataDir = dataPlaceAt(directory);
+  const dataDir = dataDirectoryHandle(directory);
   const { nodeDir } = dataDir;
   if (!hasBegun(nodeDir)) return [];
   const record = dataDir.read();
@@ -208,7 +208,7 @@ async function queryRetiredCopy(
 
 /** Returns the pid of the process that has the member's log open. A member opens its log after its broker has started. */
 export function holderOf(directory: string): number | undefined {
-  return lockHolder(join(dataPlaceAt(directory).nodeDir, LOG_DIRECTORY, "LOCK"));
+  return lockHolder(join(dataDirectoryHandle(directory).nodeDir, LOG_DIRECTORY, "LOCK"));
 }
 
 async function queryAtAddresses(

@@ -27,7 +27,7 @@ export interface Layout {
   readonly clusterId: bigint;
   readonly members: readonly RestoredMember[];
   /** The members whose data are restored, each with its directory in the data directory. */
-  readonly places: readonly { readonly memberId: bigint; readonly directory: string }[];
+  readonly memberDirectories: readonly { readonly memberId: bigint; readonly directory: string }[];
   /** Writes the other files of the data directory, after the members' data. */
   finish(directory: string): void | Promise<void>;
   /** The command that starts the restored member, to be shown to the user. */
@@ -82,7 +82,7 @@ function memberLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
     cluster: token,
     clusterId,
     members: requireDistinct(members),
-    places: [{ memberId, directory: "member" }],
+    memberDirectories: [{ memberId, directory: "member" }],
     finish: (directory) => {
       fenceOffEtcd(directory);
       return writeMember(directory, {
@@ -149,7 +149,7 @@ function raftNodeLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
         ? chooseId(cluster, foundedClusterId(members.map(({ id }) => id)))
         : parseIdFlag("--cluster-id", flags.clusterId),
     members: requireDistinct(members),
-    places: [{ memberId: ownMember.id, directory: "." }],
+    memberDirectories: [{ memberId: ownMember.id, directory: "." }],
     finish: () => undefined,
     next: `${commandName()} raft-node ${start} --data-dir ${shellWord(flags.dataDir)} (and the flags for its brokers)`,
   };
@@ -170,15 +170,15 @@ function devLayout(flags: RestoreFlags): Layout {
     cluster,
     clusterId: parseHexId(topology.clusterId),
     members,
-    places: members.map(({ id, name }) => ({ memberId: id, directory: name })),
+    memberDirectories: members.map(({ id, name }) => ({ memberId: id, directory: name })),
     finish: (directory) => writeTopology(directory, topology),
     next: commandFor(flags.dataDir, "dev"),
   };
 }
 
 /** Returns the members' directories with their full paths. */
-export function placesIn(layout: Layout, directory: string): Layout["places"] {
-  return layout.places.map((member) => ({ ...member, directory: join(directory, member.directory) }));
+export function resolveMemberDirectories(layout: Layout, directory: string): Layout["memberDirectories"] {
+  return layout.memberDirectories.map((member) => ({ ...member, directory: join(directory, member.directory) }));
 }
 
 function requireDistinct(members: readonly RestoredMember[]): readonly RestoredMember[] {

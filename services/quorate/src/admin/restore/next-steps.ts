@@ -5,7 +5,7 @@ import type { Layout } from "./layouts";
 import type { RestoreFlags } from "./restore-flags";
 
 type Flags = Pick<RestoreFlags, "layout" | "initialCluster" | "clusterId">;
-type Members = Pick<Layout, "cluster" | "clusterId" | "members" | "places" | "next">;
+type Members = Pick<Layout, "cluster" | "clusterId" | "members" | "memberDirectories" | "next">;
 
 /**
  * Returns the instructions for starting the restored cluster.
@@ -13,7 +13,7 @@ type Members = Pick<Layout, "cluster" | "clusterId" | "members" | "places" | "ne
  * @param unit The member's systemd unit, if `quorate init` has set this machine up.
  */
 export function nextSteps(flags: Flags, layout: Members, unit: string | undefined): string {
-  const { members, places: memberDirectories, next: startCommand } = layout;
+  const { members, memberDirectories, next: startCommand } = layout;
   const isRestored = ({ id }: Members["members"][number]): boolean =>
     memberDirectories.some(({ memberId }) => memberId === id);
   const systemctlCommand = (name: string): string => `systemctl enable --now ${unit} backup-agent@${name}`;

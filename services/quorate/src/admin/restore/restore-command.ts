@@ -20,7 +20,7 @@ import {
 } from "./installed-restore";
 import { completed, withMembers, type GivenRestoreFlags } from "./missing-flags";
 import { nextSteps } from "./next-steps";
-import { layoutOf, placesIn } from "./layouts";
+import { layoutOf, resolveMemberDirectories } from "./layouts";
 import { bumpOf, HISTORY_HELP, jumpsByClock, selectionOf, type RestoreFlags } from "./restore-flags";
 import type { OpenRestorePoint } from "./restore-point";
 import { restoredId } from "./restored-id";
@@ -150,7 +150,7 @@ async function restore(givenFlags: RestoreFlags, installed: InstalledMember | un
           formerIds: [plan.history.lineage.clusterId],
         },
         origin: originOf(plan),
-        places: placesIn(layout, directory),
+        targets: resolveMemberDirectories(layout, directory),
         ...state,
         access,
         progress: rows.progress,

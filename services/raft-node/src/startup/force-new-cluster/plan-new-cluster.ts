@@ -1,5 +1,5 @@
 import { SYSTEM } from "@quorate/auth";
-import type { InPlaceOrder } from "@quorate/lifecycle";
+import type { RecoveryIntent } from "@quorate/lifecycle";
 import { crcChainHash, type LogIndex, type Term, type HardState } from "@quorate/raft";
 import type { AppliedPosition, ClusterMember, MembershipChange } from "@quorate/state-machine";
 import type { LogIdentity, LogStart, LogWrite, Anchor, LogStorage } from "@quorate/storage";
@@ -115,7 +115,7 @@ export function planNewCluster(
  */
 export function planInPlaceRecovery(
   start: LogStart,
-  { lineage, isSource, sites = [], peerUrls = [] }: InPlaceOrder,
+  { lineage, isSource, sites = [], peerUrls = [] }: RecoveryIntent,
   tokenKey: string,
 ): Pick<Extract<NewClusterPlan, { kind: "due" }>, "identity" | "write"> | undefined {
   const { clusterId, ancestors } = lineage;

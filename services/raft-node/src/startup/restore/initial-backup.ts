@@ -5,7 +5,7 @@ import { lineageMarkOf } from "@quorate/lineage";
 import { foundedClusterId } from "@quorate/member-folder";
 import type { Logger } from "@quorate/telemetry";
 import type { GivenNodeOptions } from "../../options";
-import { openBackup, type BackupPlace } from "./open-backup";
+import { openBackup, type BackupLocation } from "./open-backup";
 import { restoreMembers } from "./restore-members";
 
 /**
@@ -20,7 +20,7 @@ export async function stageInitialBackup(
   logger: Logger,
 ): Promise<void> {
   const { name, cluster, givenIds, givenPeers: peers } = options;
-  const location = placeOfInitialBackup(options);
+  const location = initialBackupLocation(options);
   const { id } = location;
   // The brokers' addresses may differ between initial members, but all must restore the same list.
   const members = options.initialCluster.map((initialMember) => ({ peerUrls: [], ...initialMember }));
@@ -36,14 +36,14 @@ export async function stageInitialBackup(
   await rm(directory, { recursive: true, force: true });
   const { hash } = await restoreMembers({
     cluster: restored,
-    places: [{ memberId, directory }],
+    targets: [{ memberId, directory }],
     record: { directoryId, agreement, identity },
     ...backup,
   });
   logger.info("restored the backup", { backup: id, revision: backup.revision, hash });
 }
 
-export function placeOfInitialBackup(options: GivenNodeOptions): BackupPlace {
+export function initialBackupLocation(options: GivenNodeOptions): BackupLocation {
   const { initialBackup: id = "", initialBackupFrom: from = "", initialBackupKeyFile: keyFile } = options;
   return { id, from, keyFile };
 }

@@ -14,7 +14,7 @@ import {
 import type { Clock } from "@quorate/base";
 import { areBackupsGivenUp, type QueryResponses, type Flags, type ListedBackups } from "@quorate/lifecycle";
 import { lastBackupOf } from "./last-backup";
-import { openBackup, type BackupPlace } from "./open-backup";
+import { openBackup, type BackupLocation } from "./open-backup";
 
 /**
  * Checks that `--initial-backup` is the newest state under the cluster's name. Call it before the initial members agree, because later the backups of the new cluster itself would count.
@@ -22,7 +22,7 @@ import { openBackup, type BackupPlace } from "./open-backup";
  * @throws As `openBackup`.
  */
 export async function judgeInitialBackup(
-  location: BackupPlace,
+  location: BackupLocation,
   { cluster, ignoreBackupsUntil }: Pick<Flags, "cluster" | "ignoreBackupsUntil">,
   warn: (text: string) => void,
 ): Promise<QueryResponses["initialBackup"]> {

@@ -15,7 +15,7 @@ import {
 } from "@quorate/backup";
 import type { RestoreMembersRequest } from "./restore-members";
 
-export interface BackupPlace {
+export interface BackupLocation {
   readonly id: string;
   /** The directory or URL of the store. */
   readonly from: string;
@@ -29,7 +29,7 @@ interface FoundBackup extends RestorePlan {
 
 /** Opens a backup with all backups before it. Their chunks can be read once. @throws {NoSuchBackupError} */
 export async function openBackup(
-  { id, from, keyFile }: BackupPlace,
+  { id, from, keyFile }: BackupLocation,
   warn: (text: string) => void,
 ): Promise<
   Pick<RestoreMembersRequest, "backups" | "revision" | "expected" | "origin"> &

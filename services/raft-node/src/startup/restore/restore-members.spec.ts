@@ -40,7 +40,7 @@ async function* chunks(): AsyncGenerator<Uint8Array> {
 async function restore(place: string, ids: readonly bigint[], change: Partial<RestoredCluster> = {}) {
   const places = ids.map((memberId) => ({ memberId, directory: join(root, place, `n${memberId}`) }));
   const backups = [{ kind: "full" as const, chunks: chunks() }];
-  await restoreMembers({ cluster: { ...cluster, ...change }, places, backups, revision });
+  await restoreMembers({ cluster: { ...cluster, ...change }, targets: places, backups, revision });
   return places.map(({ directory }) => directory);
 }
 

@@ -41,7 +41,7 @@ export interface RestoreMembersRequest extends Pick<
   /** What the members know already, such as the past of a recovered cluster. */
   readonly record?: Partial<MemberRecord>;
   /** The members to create here, with their directories, which must be empty or missing. */
-  readonly places: readonly { readonly memberId: bigint; readonly directory: string }[];
+  readonly targets: readonly { readonly memberId: bigint; readonly directory: string }[];
 }
 
 /**
@@ -54,7 +54,7 @@ export interface RestoreMembersRequest extends Pick<
 export async function restoreMembers(
   request: RestoreMembersRequest,
 ): Promise<{ readonly position: AppliedPosition; readonly hash: number }> {
-  const { cluster, places: targets, backups, revision, expected, access, progress, origin } = request;
+  const { cluster, targets, backups, revision, expected, access, progress, origin } = request;
   refuseFormerIds(cluster);
   const [first, ...others] = targets;
   if (first === undefined) throw new RestoreTargetError("Cannot restore: no member is given");
