@@ -5,7 +5,7 @@ import { eventually } from "../harness/eventually";
 import { repositoryRoot } from "../harness/repository";
 import { untilLeaderMissed } from "../harness/two-sites";
 import { WORKS_WITHIN_MS } from "./application/application";
-import { note } from "./application/progress";
+import { logToJournal } from "./application/progress";
 import { newestBackup, untilBackedUp } from "./backups";
 import { keptRevisionIn, namesOf } from "./installation/installation";
 import { ROUTE_PORT } from "./installation/services";
@@ -103,7 +103,7 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
   // Unlike in a partition, every process still reaches every broker, and its own broker answers its pings.
   async "cut-routes"(scenario) {
     const { unit, broker } = await busiestLink(scenario.installation, "kv-gateway");
-    note(`The fault hits the routes of ${broker.name}, which ${unit.name} uses.`);
+    logToJournal(`The fault hits the routes of ${broker.name}, which ${unit.name} uses.`);
     const drops = ["sport", "dport"].map((port) => `tcp ${port} ${ROUTE_PORT} drop;`).join(" ");
     const chains = ["input", "output"].map(
       (hook) => `add chain ip routes ${hook} { type filter hook ${hook} priority 0; ${drops} }`,
@@ -221,7 +221,7 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
 async function chooseVictim({ installation, prng }: Scenario): Promise<Machine> {
   const isLeader = prng === undefined || randomChance(prng, 0.5);
   const victim = isLeader ? await installation.leader() : randomPick(prng, installation.voters);
-  note(`The fault hits ${victim.name}.`);
+  logToJournal(`The fault hits ${victim.name}.`);
   return victim;
 }
 
@@ -240,7 +240,7 @@ function freeze(
   units: readonly Unit[],
   meanwhile = () => checkApplicationWorks(scenario),
 ): Promise<void> {
-  note(`The fault hits ${units.map(({ name }) => name).join(", ")}.`);
+  logToJournal(`The fault hits ${units.map(({ name }) => name).join(", ")}.`);
   return endure(scenario, {
     cause: () => units.forEach((unit) => unit.pause()),
     meanwhile,

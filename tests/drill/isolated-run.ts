@@ -6,7 +6,7 @@ import { buildEarlier, lastCommit } from "../harness/earlier-build";
 import { repositoryRoot } from "../harness/repository";
 import { TestNetwork } from "../faults/networks/test-network";
 import { Application } from "./application/application";
-import { note } from "./application/progress";
+import { logToJournal } from "./application/progress";
 import { untilBackedUp } from "./backups";
 import { checkNone } from "./contents";
 import { PLAYS } from "./events";
@@ -29,7 +29,7 @@ async function main(directory: string, plan: Plan): Promise<void> {
   const scenario = await setUp(directory, plan);
   for (const [index, event] of plan.events.entries()) {
     if (event === "upgrade" && index > 0) break;
-    note(`== ${event}`);
+    logToJournal(`== ${event}`);
     const { cell, canGoOn: canContinue } = await judge(scenario, event, PLAYS[event]);
     writeSync(CELLS_FD, `${JSON.stringify(cell)}\n`);
     if (!canContinue) break;

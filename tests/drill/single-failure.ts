@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 
 import type { ExtraClients } from "./application/extra-clients";
-import { note } from "./application/progress";
+import { logToJournal } from "./application/progress";
 
 /** The minimum duration of a measured fault. A lock, session or job whose renewals don't get through is lost 10 s after the fault at the latest. */
 export const FAULT_MIN_MS = 12_000;
@@ -25,11 +25,11 @@ export async function endure(
   { failure }: { readonly failure?: SingleFailure | undefined },
   { cause, meanwhile, repair }: Fault,
 ): Promise<void> {
-  note("The fault begins.");
+  logToJournal("The fault begins.");
   const from = performance.now();
   await cause();
   await Promise.all([meanwhile(), pause(failure === undefined ? 0 : FAULT_MIN_MS)]);
   if (failure !== undefined) failure.period = { from, to: performance.now() };
-  note("The fault ends.");
+  logToJournal("The fault ends.");
   await repair();
 }

@@ -72,7 +72,7 @@ export function lieAboutSyncs(dataDir: string): void {
 }
 
 /** Starts recording syncs for `syncsDone`. */
-export function noteSyncs(dataDir: string): void {
+export function startRecordingSyncs(dataDir: string): void {
   rmSync(join(recordOf(dataDir), "syncs"), { force: true });
   setFlag(dataDir, recordSyncsOffset, 1);
 }

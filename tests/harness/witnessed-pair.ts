@@ -8,7 +8,7 @@ import type { SecuredMembers } from "./secured-members";
 export const BOTH = ["m1", "m2"] as const;
 
 /** The fields of a witness note that tests look at. */
-export interface Note {
+export interface WitnessNote {
   readonly committed: { readonly index: number };
   readonly isStopped: boolean;
 }
@@ -45,10 +45,10 @@ export function isOpen(object: string): boolean {
  *
  * @param object The path of an object's directory.
  */
-export function notesOf(object: string): Note[] {
+export function notesOf(object: string): WitnessNote[] {
   return readdirSync(object)
     .filter((file) => /^note-\w+\.json$/.test(file))
-    .map((file) => JSON.parse(readFileSync(join(object, file), "utf8")) as Note);
+    .map((file) => JSON.parse(readFileSync(join(object, file), "utf8")) as WitnessNote);
 }
 
 /** Waits until the notes of both members cover all that the first member has committed by now. */

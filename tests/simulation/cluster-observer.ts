@@ -54,7 +54,7 @@ export class ClusterObserver {
   }
 
   /** Adds a line to the trace hash. */
-  note(text: string): void {
+  addToTrace(text: string): void {
     this.#trace = crc32(utf8(text), this.#trace);
   }
 
@@ -101,6 +101,6 @@ export class ClusterObserver {
       throw new HistoryViolation(`${name} differs from another member at index ${index}`);
     this.#effects.set(index, effectHash);
     for (let nextRevision = this.revisionTimes.length; nextRevision <= revision; nextRevision += 1) this.revisionTimes.push(this.now());
-    this.note(`${name} ${index} ${effectHash} ${this.now()}`);
+    this.addToTrace(`${name} ${index} ${effectHash} ${this.now()}`);
   }
 }

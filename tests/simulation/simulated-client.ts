@@ -8,7 +8,7 @@ import {
   type StoreRequest,
   type Version,
 } from "../consistency/checkers/history";
-import { drawRequest, noteSeen, type Mix } from "../consistency/workloads/random-request";
+import { drawRequest, recordReads, type Mix } from "../consistency/workloads/random-request";
 import { decodeStoreResponse, encodeStoreRequest } from "../consistency/workloads/store-messages";
 import type { SimulatedGateway, SimulatedReadKind } from "./simulated-gateway";
 
@@ -82,7 +82,7 @@ export class SimulatedClient {
     const reply = (outcome: CallOutcome): void => {
       operation.returnedAt = time.now();
       operation.outcome = outcomeOf(request, outcome);
-      if (operation.outcome.kind === "ok") noteSeen(this.#seenVersions, request, operation.outcome.result);
+      if (operation.outcome.kind === "ok") recordReads(this.#seenVersions, request, operation.outcome.result);
       if (done !== undefined) done(operation);
       else this.start();
     };

@@ -313,9 +313,9 @@ export class Simulation {
     const { members, operator } = this.#participants;
     const acknowledged = operations.filter(isOk);
     const writes = acknowledged.filter(({ request }) => mayChange(request)).length;
-    for (const { events } of records) this.#observer.note(events.map(({ revision }) => revision).join());
+    for (const { events } of records) this.#observer.addToTrace(events.map(({ revision }) => revision).join());
     for (const { returnedAt, outcome } of operations)
-      this.#observer.note(`${returnedAt} ${JSON.stringify(outcome)}`);
+      this.#observer.addToTrace(`${returnedAt} ${JSON.stringify(outcome)}`);
     const counted = (name: keyof (typeof members)[0]["counts"]): number =>
       members.reduce((sum, { counts }) => sum + counts[name], 0);
     return {

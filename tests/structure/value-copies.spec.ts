@@ -174,7 +174,7 @@ function watchedMember() {
       transport: connect(),
       tracker: { onLoss: () => undefined },
       answerAs: () => undefined,
-      newest: { ...stateMachine.position, note: () => undefined },
+      newest: { ...stateMachine.position, record: () => undefined },
     } as unknown as WatchApiDependencies,
   ).open(
     { write: () => true, writeShared: (messages) => writer.writeShared(messages), fail: () => undefined },

@@ -30,7 +30,7 @@ export interface ListedBackup
 export interface ListedDirectory {
   readonly name: string;
   /** Its marker blobs: first those that mark it as open, then its floor markers. */
-  readonly notes: readonly BlobInfo[];
+  readonly markers: readonly BlobInfo[];
   /** The lowest number that a backup in this directory can still have. */
   readonly floor: number;
   readonly backups: readonly ListedBackup[];
@@ -86,7 +86,7 @@ export async function listSegmentDirectory(
   for await (const blob of store.list(`${prefix}${FLOOR}`, () => undefined)) floors.push(blob);
   const floor = Number(floors.at(-1)?.name.slice(prefix.length + FLOOR.length)) || 0;
   const backups = await listBackups(store, prefix, `${prefix}${numberText(floor)}`);
-  return { name, notes: [...openMarkers, ...floors], floor, backups };
+  return { name, markers: [...openMarkers, ...floors], floor, backups };
 }
 
 /** Finds the backups and the unfinished data below a prefix. @throws {BlobStoreError} */

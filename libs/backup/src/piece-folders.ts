@@ -127,7 +127,7 @@ export class SegmentDirectories {
     for (const [kind, { name }] of this.#writeDirectories) if (name === directory) this.#writeDirectories.delete(kind);
   }
 
-  async #closeIfDue({ name, notes }: ListedDirectory): Promise<void> {
+  async #closeIfDue({ name, markers: notes }: ListedDirectory): Promise<void> {
     this.#abandon(name);
     const rounds = (this.#idleRounds.get(name) ?? 0) + 1;
     this.#idleRounds.set(name, rounds);
@@ -147,7 +147,7 @@ export class SegmentDirectories {
   }
 }
 
-function lastChangeOf({ notes, backups }: ListedDirectory): number {
+function lastChangeOf({ markers: notes, backups }: ListedDirectory): number {
   return maxOf([
     0,
     ...[...notes, ...backups.flatMap(({ data }) => data ?? [])].map(({ modifiedAt }) => modifiedAt),

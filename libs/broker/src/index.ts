@@ -31,8 +31,8 @@ export {
   type SecretList,
 } from "./config/application-secrets";
 export {
-  notedPrefixes,
-  noteHeardPrefixes,
+  readEventPrefixes,
+  writeEventPrefixes,
   secretPathOf,
   keepOrWriteCredentials,
   writeNewCredentials,

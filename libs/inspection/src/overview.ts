@@ -306,7 +306,7 @@ export interface BackupRecency {
 }
 
 /** The status reports that processes exchange for overviews, by kind. Members of different releases read them, so any change but an added field needs a new kind. */
-export interface NoteContents {
+export interface StatusReports {
   readonly machine: MachineFacts &
     Pick<OverviewDetails, "growingPrefix"> & {
       readonly credentials: readonly CredentialFacts[];

@@ -1,6 +1,6 @@
-import type { MemberState, NoteContents } from "../src/overview";
+import type { MemberState, StatusReports } from "../src/overview";
 
-type Machine = NoteContents["machine"];
+type Machine = StatusReports["machine"];
 
 /** Returns the machine status report of a healthy member. */
 export function sampleMachine(overrides: Partial<Machine> = {}): Machine {

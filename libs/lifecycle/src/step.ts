@@ -1,5 +1,5 @@
 import type { Lineage } from "@quorate/lineage";
-import type { Note, RefusalReason, WaitReason } from "./advice";
+import type { StartWarning, RefusalReason, WaitReason } from "./advice";
 import type { Network, Question, UnfinishedWork } from "./facts";
 import type { Identity, MemberRecord } from "./record";
 
@@ -9,8 +9,8 @@ export type Step =
   | { readonly kind: "finish"; readonly work: UnfinishedWork }
   | { readonly kind: "connect"; readonly network: Network }
   /** Writes the record. `warning` is logged once the record is on disk. */
-  | { readonly kind: "write"; readonly record: MemberRecord; readonly note?: Note | undefined }
-  | { readonly kind: "quarantine"; readonly part: QuarantinedPart; readonly note: Note }
+  | { readonly kind: "write"; readonly record: MemberRecord; readonly warning?: StartWarning | undefined }
+  | { readonly kind: "quarantine"; readonly part: QuarantinedPart; readonly warning: StartWarning }
   | { readonly kind: "take-over"; readonly identity: Identity; readonly gaveUpPreferredName: boolean }
   | Wait
   | Refusal
@@ -46,15 +46,15 @@ export interface Run {
   readonly lineage: Lineage;
   /** What happens to the data. With "force", they first become the data of a new cluster. */
   readonly data: "create" | "open" | "force";
-  readonly warnings: readonly Note[];
+  readonly warnings: readonly StartWarning[];
 }
 
 export function ask(query: Question): Step {
   return { kind: "ask", question: query };
 }
 
-export function write(record: MemberRecord, warning?: Note): Step {
-  return { kind: "write", record, note: warning };
+export function write(record: MemberRecord, warning?: StartWarning): Step {
+  return { kind: "write", record, warning };
 }
 
 export function wait(reason?: WaitReason): Wait {

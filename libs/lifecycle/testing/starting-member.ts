@@ -1,4 +1,4 @@
-import { describeRefusal, describeWait, noteText } from "../src/advice";
+import { describeRefusal, describeWait, startWarningText } from "../src/advice";
 import type { QueryResponses, Facts, Flags, DiskState, Greeting, Notice, OwnData } from "../src/facts";
 import { ACTIVE_RECORD, NO_RECORD, type Identity, type MemberRecord, type Retired } from "../src/record";
 import { decide } from "../src/start";
@@ -179,6 +179,6 @@ export function withAdvice(step: Step | undefined, flags: Partial<Flags> = {}): 
   if (step?.kind === "refuse")
     return { ...step, ...describeRefusal(step.reason, { ...FLAGS, ...flags }, "dir") };
   if (step?.kind === "wait") return { ...step, ...(step.reason && describeWait(step.reason)) };
-  if (step?.kind === "run") return { ...step, texts: step.warnings.map(noteText) };
-  return { ...step, ...(step && "note" in step && step.note && { text: noteText(step.note) }) };
+  if (step?.kind === "run") return { ...step, texts: step.warnings.map(startWarningText) };
+  return { ...step, ...(step && "warning" in step && step.warning && { text: startWarningText(step.warning) }) };
 }

@@ -25,7 +25,7 @@ describe.each([
       cluster.run(STEPS);
       for (const { rule, facts } of cluster.checker.breaches)
         breaches.push({ rule, report: `seed ${seed}: ${facts}` });
-      for (const name of occurrences) if (cluster.occurrences.of(name) > 0) runs.note(name);
+      for (const name of occurrences) if (cluster.occurrences.of(name) > 0) runs.record(name);
     }
   }, 300_000);
 

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { EMPTY_BYTES, everyBeat, type Clock } from "@quorate/base";
 import { credentialExpiries } from "@quorate/credentials";
-import { PRESENCE_MS, type BackupRecency, type NoteContents } from "@quorate/inspection";
+import { PRESENCE_MS, type BackupRecency, type StatusReports } from "@quorate/inspection";
 import { tryDecode } from "@quorate/protocol";
 import { contained } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
@@ -29,7 +29,7 @@ const FORGET_AFTER_MS = 3 * DISCOVERY_INTERVAL_MS;
 
 /** Sends heartbeats of a separate service to all members, and on disposal a notice of its graceful shutdown. The members remember them, so every gateway can report a service that has died, even if a member on the same machine has died with it. */
 export function reportPresence(
-  service: Pick<NoteContents["presence"], "kind" | "name" | "clientUrls">,
+  service: Pick<StatusReports["presence"], "kind" | "name" | "clientUrls">,
   { transport, subjects, clock, backups }: PresenceDependencies,
 ): Disposable {
   const sender = randomBytes(8).toString("hex");
@@ -47,7 +47,7 @@ export function reportPresence(
         uptimeMs: Math.round(clock.now() - startedAt),
         hasStopped,
         backups: backups?.(),
-      } satisfies NoteContents["presence"]);
+      } satisfies StatusReports["presence"]);
       // A fan-out sends on the feed subject, because the brokers' permissions don't let it use the status subject.
       const isFanout = service.kind === "fan-out";
       const payload = isFanout

@@ -29,7 +29,7 @@ export class ExportFailures {
     this.#warn(`cannot export ${signal} to the collector`, url, { reason });
   }
 
-  note(signal: Signal, url: string, partialSuccess: ExportNotice): void {
+  reportPartialSuccess(signal: Signal, url: string, partialSuccess: ExportNotice): void {
     const { reason } = partialSuccess;
     this.dropped[signal] += partialSuccess.count;
     const verb = partialSuccess.count === 0 ? "warns about" : "has rejected some of";

@@ -50,7 +50,7 @@ export class ExportThread implements LogDestination {
     this.#worker = new Worker(entry, { name: "otlp", workerData: settings, resourceLimits: WORKER_HEAP_LIMITS })
       .on("message", (message: ExportOutcome | ThreadNotice) => {
         if ("notice" in message)
-          failures.note(message.signal, settings[message.signal]!.collector.url, message.notice);
+          failures.reportPartialSuccess(message.signal, settings[message.signal]!.collector.url, message.notice);
         else this.#onExportFinished(message);
       })
       .on("error", (error) => {

@@ -28,7 +28,7 @@ export function startSpanExport(
   const exporter = new CollectorExporter(
     (options) => new OTLPTraceExporter(options),
     collector,
-    (notice) => failures.note("traces", collector.url, notice),
+    (notice) => failures.reportPartialSuccess("traces", collector.url, notice),
   );
   const queue = spanQueue(exporter, batching, (count, error) => {
     failures.dropped.traces += count;

@@ -57,7 +57,7 @@ export class SimpleTokens implements TokenProvider {
     const text = `${claims.join(".")}-${clusterInTokens(this.dependencies)}`;
     const signature = signatureOf(tokenKey, text);
     // The issue time is by this machine's clock. The other processes are sent the token's age, which is valid on any clock.
-    this.#uses.noteIssue(tokenIdOf(signature), issuedAt);
+    this.#uses.recordIssue(tokenIdOf(signature), issuedAt);
     return { token: `${text}.${signature.toString("base64url")}` };
   }
 
@@ -70,7 +70,7 @@ export class SimpleTokens implements TokenProvider {
     const now = this.dependencies.now();
     const unusedMs = now - (this.#uses.lastOf(verified.id) ?? verified.issuedAt);
     if (unusedMs > ttlMs) return undefined;
-    if (unusedMs >= Math.max(USE_INTERVAL_MS_MIN, ttlMs / USES_PER_TTL)) this.#uses.note(verified.id, now);
+    if (unusedMs >= Math.max(USE_INTERVAL_MS_MIN, ttlMs / USES_PER_TTL)) this.#uses.recordUse(verified.id, now);
     return verified.caller;
   }
 

@@ -35,14 +35,14 @@ export class TokenUses {
   }
 
   /** Records a use of a token at this process. */
-  note(id: string, now: number): void {
+  recordUse(id: string, now: number): void {
     this.#remember(id, now);
     this.#publishSoon([id]);
   }
 
   /** Records a new token, and publishes it at once, before its owner can present it to other processes. */
-  noteIssue(id: string, now: number): void {
-    this.note(id, now);
+  recordIssue(id: string, now: number): void {
+    this.recordUse(id, now);
     this.#publishNow();
   }
 

@@ -24,7 +24,7 @@ export {
   encodeApplyReport,
   type Corruption,
   type EffectDigest,
-  type IntegrityNote,
+  type IntegrityMessage,
 } from "./log/integrity-note";
 export { encodeLeaseCheckpoint, encodeLeaseExpire } from "./log/lease-commands";
 export * from "./node/maintenance-requests";

@@ -11,7 +11,7 @@ import type { StoredObject, WitnessStore } from "./witness-store";
 
 export const NOTE_FORMAT = 1;
 /** How often a voter writes its note while its committed entry changes. A leader that misses a voter does so too, to show that it is alive. */
-export const NOTE_MS = 10_000;
+export const NOTE_INTERVAL_MS = 10_000;
 
 const NOTE_SCHEMA = z.object({
   format: z.literal(NOTE_FORMAT),

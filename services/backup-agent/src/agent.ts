@@ -6,7 +6,7 @@ import {
   type RetentionPolicy,
 } from "@quorate/backup";
 import { utf8, type Clock, type Timer, everyBeat } from "@quorate/base";
-import type { BackupRecency, NoteContents } from "@quorate/inspection";
+import type { BackupRecency, StatusReports } from "@quorate/inspection";
 import { processFacts } from "@quorate/service";
 import { contained, type Logger, type MetricRegistry, type Tracer } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
@@ -345,7 +345,7 @@ export class BackupAgent {
   /** Sends a status report on the backups to the members, where the web UI finds it. */
   #report(members: readonly Pick<NodeMember, "id">[]): void {
     const { transport, subjects } = this.dependencies;
-    const status: NoteContents["backups"] = { ...this.#status(), process: processFacts(transport) };
+    const status: StatusReports["backups"] = { ...this.#status(), process: processFacts(transport) };
     const report = { sender: this.#self.id, kind: "backups", json: JSON.stringify(status) };
     const request = encodeNodeQuestion({ kind: "leave-note", note: report });
     for (const { id } of members) transport.publish(subjects.node(id, "status"), request);

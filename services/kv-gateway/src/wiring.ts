@@ -39,7 +39,7 @@ import { SlowReaders } from "./middleware/limits/slow-readers";
 /** The total size of the large JSON bodies that are read at the same time. Parsing JSON blocks all other clients, so this is small even with much memory. */
 const LARGE_JSON_BYTES_MAX = 6 * 1024 * 1024;
 
-export interface GatewayEnvironment extends Pick<InspectionDependencies, "offerNote"> {
+export interface GatewayEnvironment extends Pick<InspectionDependencies, "setStatusReportSource"> {
   readonly logger: Logger;
   readonly tracer: Tracer;
   /** The direct link, which carries some of the messages without the broker. */
@@ -188,7 +188,7 @@ async function startAudited(
     },
   );
   gateway.start();
-  if (environment.offerNote === undefined) gateway.leaderContact.start();
+  if (environment.setStatusReportSource === undefined) gateway.leaderContact.start();
   gateway.tracker.onChange(() => {
     const { leader } = gateway.tracker;
     logger.info("leader changed", { leader: leader?.member, term: leader?.term });
@@ -339,7 +339,7 @@ async function startServers(options: GatewayProcessOptions, dependencies: Server
   });
 
   // In a member, the raft-node reports the presence and credentials of the whole process.
-  if (dependencies.offerNote === undefined) {
+  if (dependencies.setStatusReportSource === undefined) {
     const self = { kind: "gateway", name: options.name, clientUrls: options.listenClientUrls } as const;
     startupStack.use(await watchCredentials(options));
     startupStack.use(reportPresence(self, { transport, subjects, clock: systemClock }));

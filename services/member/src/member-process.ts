@@ -178,7 +178,7 @@ export class MemberProcess {
       shortWay: shortWays(this.#host.broker?.gatewayWay, shared.shortWay),
       clusterIdentity,
       otherCluster: () => node.otherCluster(),
-      offerNote: (make) => node.offerNote(make),
+      setStatusReportSource: (make) => node.setReportProvider(make),
       nearFanout: fanout.source,
       isLeaderFar: () => node.isLeaderFar(),
       otherAddresses: natsUrl === undefined && natsAdmits === "anybody" ? applicationUrls(this.options) : [],

@@ -145,7 +145,7 @@ export class NodeProcess {
         formats: FORMATS,
       });
       this.#logAdvice(resolvedOptions, this.#running);
-      if (!this.#isStopping) await host.noteRunning(run);
+      if (!this.#isStopping) await host.recordRunning(run);
       if (!this.#isStopping) this.#scaleIn = this.#startScaleIn(this.#running);
       if (!this.#isStopping) this.#dependents = await startDependents?.(this.#running);
     } catch (error) {

@@ -4,7 +4,7 @@ import type { Revision } from "@quorate/mvcc";
 import type { EntryId, LogIndex, MemberId, RaftStatus } from "@quorate/raft";
 import { owesJump, type Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
-import type { NodeStatus, Note } from "@quorate/wire";
+import type { NodeStatus, StatusReport } from "@quorate/wire";
 import { LargeResponses } from "./answers/large-answers";
 import { ApplyFailures } from "./integrity/apply-failures";
 import { SiteOrders, type SiteOrdersDependencies } from "./sites/site-orders";
@@ -351,7 +351,7 @@ export class RaftNode {
         view,
         logger,
         tracer,
-        keepNote: (note) => this.#server.keepNote(note),
+        storeStatusReport: (note) => this.#server.storeStatusReport(note),
         leaderLostAfterMs: () => this.#witness.leaderLostAfterMs,
       },
     );
@@ -432,8 +432,8 @@ export class RaftNode {
   }
 
   /** Sets the function that creates the status report of a service in this process. See `StatusReportStore.onDemand`. */
-  offerNote(create: (() => Note) | undefined): void {
-    this.#server.notes.onDemand = create;
+  setReportProvider(create: (() => StatusReport) | undefined): void {
+    this.#server.statusReports.onDemand = create;
   }
 
   /** Whether it answers clients, and is not about to stop. */
@@ -733,9 +733,9 @@ export class RaftNode {
       leaderLostAfterMs: () => this.#witness.leaderLostAfterMs,
       toldRemoved: (by) => this.#removalHandshake.told(by),
       integrity: {
-        note: () => {
+        currentReport: () => {
           const effects = this.#corruption.digest;
-          return { ...(effects === undefined ? {} : { effects }), ...this.#applyFailureHandler.note };
+          return { ...(effects === undefined ? {} : { effects }), ...this.#applyFailureHandler.integrityReport };
         },
         heard: (from, incarnation, report) => {
           this.#corruption.heard(from, incarnation, report);

@@ -39,7 +39,7 @@ import { DiskProbe } from "./monitoring/disk-probe";
 import { DiskSpace } from "./monitoring/disk-space";
 import { ExpectedVoters } from "./disaster/expected-voters";
 import { SourcesFile } from "./disaster/known-sources";
-import { anchorChangedAt, noteStart } from "./lifecycle/log-times";
+import { anchorChangedAt, recordStart } from "./lifecycle/log-times";
 import { machineFacts } from "./monitoring/machine-facts";
 import { waitHistograms } from "./meters/request-waits";
 import type { DetectedCorruption } from "./disk/damage";
@@ -73,7 +73,7 @@ import { ThreadWatch } from "./threads/thread-watch";
 import { awaitVerdict } from "./healing/ask-leader";
 import type { HealRequest } from "./healing/heal-messages";
 
-export interface RunningNode extends MeasuredNode, Pick<RaftNode, "offerNote"> {
+export interface RunningNode extends MeasuredNode, Pick<RaftNode, "setReportProvider"> {
   readonly incarnation: number;
   readonly readiness: Readiness;
   /** Fails while the disk hangs, or a thread that uses it. */
@@ -171,7 +171,7 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
   });
   // The record is migrated only now, because 0.4.0 refuses the result. So a start that has refused the data leaves them as they were.
   migrateRecord(options.dataDir);
-  const starts = await noteStart(
+  const starts = await recordStart(
     options.dataDir,
     data.start.identity.directoryId,
     { ...endOf(data.start).at, incarnation: data.start.incarnation, nonce: data.bootNonce },
@@ -336,7 +336,7 @@ function createFailoverHooks({ host, restart }: NodeEnvironment): NonNullable<Ra
   return {
     drawId: () => drawClusterId(true),
     record: () => host.record(),
-    note: (proposedFailovers) => host.write({ ...host.record(), proposedFailovers }),
+    storeProposals: (proposedFailovers) => host.write({ ...host.record(), proposedFailovers }),
     begin: async (intent) => {
       await host.write(markOrdered(host.record(), intent));
       systemClock.setTimer(FAILOVER_RESTART_DELAY_MS, restart);
@@ -445,7 +445,7 @@ function runningNode(
     threadCheck: instantCheck("threads", () => threads.stuck),
     isLeaderFar: () => node.isLeaderFar,
     keepHistoryFrom: (revision) => node.keepHistoryFrom(revision),
-    offerNote: (create) => node.offerNote(create),
+    setReportProvider: (create) => node.setReportProvider(create),
     isBusy: () => threads.isBusy,
     status: () => node.status(),
     metrics: () => metrics.text(),

@@ -209,7 +209,7 @@ export class Fanout {
       fanout: this.#mailbox,
       homeMember,
       nearMember: dependencies.nearMember,
-      note: () =>
+      statusReport: () =>
         contained(
           "metrics",
           () =>

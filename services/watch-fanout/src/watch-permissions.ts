@@ -88,7 +88,7 @@ export class WatchPermissions {
   }
 
   /** Called with each message of the followed node that may have events. */
-  note({ authVersion }: AuthStamp): void {
+  recordNodeVersion({ authVersion }: AuthStamp): void {
     this.#versionAtNode = authVersion;
   }
 

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { systemClock, systemScheduler } from "@quorate/base";
 import { watchCredentials } from "@quorate/credentials";
 import { brokerCheck, instantCheck, PageServer, pageServerOptions, StopNotice } from "@quorate/http-server";
-import type { NoteContents } from "@quorate/inspection";
+import type { StatusReports } from "@quorate/inspection";
 import type { ClusterIdentity } from "@quorate/lineage";
 import { memoryBudget, processMemory } from "@quorate/memory";
 import { eventPrefixBytes, parseClusterName } from "@quorate/protocol";
@@ -118,7 +118,7 @@ export async function startFanout(
           natsWatchers,
           canBeChosen: true,
           process: processFacts(transport),
-        } satisfies NoteContents["fanout"]),
+        } satisfies StatusReports["fanout"]),
     },
   );
   stack.defer(() => fanout.stop());

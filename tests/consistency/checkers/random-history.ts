@@ -2,7 +2,7 @@ import { randomChance, randomInteger, type Prng } from "@quorate/base";
 
 import type { Change, Operation, OkOperation, StoreRequest, StoreResult, Version } from "./history";
 import { applyEffects, execute, stampedAt } from "./naive-contents";
-import { drawRequest, noteSeen, type Mix } from "../workloads/random-request";
+import { drawRequest, recordReads, type Mix } from "../workloads/random-request";
 import { HistoryRecorder } from "./history-recorder";
 
 export interface RandomHistory {
@@ -69,7 +69,7 @@ export function randomHistory(
       const result = executeRequest(request);
       const resultRevision = revision;
       schedule(now + randomInteger(prng, 0, 10), () => {
-        noteSeen(seen, request, result);
+        recordReads(seen, request, result);
         recordOutcome({ kind: "ok", revision: resultRevision, result });
         scheduleNextCall();
       });

@@ -6,7 +6,7 @@
  */
 import { utf8 } from "@quorate/base";
 import type { MemberId, ObjectState } from "@quorate/raft";
-import { entryToNote } from "../../../services/raft-node/src/witness/witness-rules";
+import { entryForNextNote } from "../../../services/raft-node/src/witness/witness-rules";
 import type { Budget, SearchCase } from "./cases";
 import { isForbidden, nameOfState, type ClusterState } from "./cluster-state";
 import type { NamedEvent } from "./member-state";
@@ -121,7 +121,7 @@ function requests(state: ClusterState, at: number, { changes }: SearchCase): Mov
 
 function noteMoves(state: ClusterState, at: number): Move[] {
   const { status } = state.members[at]!;
-  const committed = entryToNote(status);
+  const committed = entryForNextNote(status);
   const { incomingObject, outgoingObject } = status.configuration;
   return [incomingObject, outgoingObject].flatMap((object) => {
     if (object === undefined || committed === undefined) return [];

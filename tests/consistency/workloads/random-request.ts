@@ -78,7 +78,7 @@ function listRequest(prng: Prng, keys: readonly string[], name: string, seen: Se
 }
 
 /** Updates `seen` with the keys in `result`. */
-export function noteSeen(
+export function recordReads(
   seen: Map<string, Version | undefined>,
   request: StoreRequest,
   result: StoreResult,

@@ -5,7 +5,7 @@ import { randomPick, type Prng } from "@quorate/base";
 import { isOk, type Operation, type StoreRequest, type Version } from "../checkers/history";
 import type { HistoryRecorder } from "../checkers/history-recorder";
 import { eventually } from "../../harness/eventually";
-import { drawRequest, noteSeen, type Mix } from "./random-request";
+import { drawRequest, recordReads, type Mix } from "./random-request";
 import type { StoreClient } from "./store-client";
 
 export interface LoadOptions {
@@ -134,7 +134,7 @@ export class RecordedLoad {
     const operation = recordOutcome(await store.call(request));
     this.#operations.push(operation);
     if (!isOk(operation)) return false;
-    noteSeen(seen, request, operation.outcome.result);
+    recordReads(seen, request, operation.outcome.result);
     return true;
   }
 }

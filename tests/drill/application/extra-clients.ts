@@ -18,7 +18,7 @@ import { USER, WORKS_WITHIN_MS, type Application } from "./application";
 import { etcdctl, type WatchLine } from "./etcd-instance";
 import { KEYS } from "./keys";
 import { Probe, probeLibrary, type ProbeCalls } from "./probe";
-import { note, Progress } from "./progress";
+import { logToJournal, Progress } from "./progress";
 
 const LIBRARY_CLIENTS = 6;
 /** The delay between the starts of two clients. A lease is renewed every 3.3 s, so the fault hits some clients just before a renewal. */
@@ -68,7 +68,7 @@ export class ExtraClients implements AsyncDisposable {
     const name = `c${(ExtraClients.#started += 1)}`;
     const progress = this.#library;
     const client = this.#running.use(await this.#connectAt(machine));
-    note(`${name} begins at the broker of ${machine.name}.`);
+    logToJournal(`${name} begins at the broker of ${machine.name}.`);
     this.#running.use(probeLibrary(name, client, progress));
     const queue = client.queue(`${KEYS.held}${name}/queue`);
     await queue.add("");

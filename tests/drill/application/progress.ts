@@ -26,7 +26,7 @@ export class Progress {
   lose(what: string): void {
     if (this.isClosing) return;
     this.losses.push({ what, at: performance.now() });
-    note(`Lost ${what}`);
+    logToJournal(`Lost ${what}`);
   }
 
   /** Returns a lock, session or job, and records if it gets lost. */
@@ -70,7 +70,7 @@ export class Part {
 
   fail(error: unknown): void {
     this.lastError = messageOf(error);
-    note(`${this.name}: ${this.lastError}`);
+    logToJournal(`${this.name}: ${this.lastError}`);
   }
 }
 
@@ -114,6 +114,6 @@ export class Deliveries {
 }
 
 /** Writes a line with a timestamp to the drill's journal, which is its standard output. */
-export function note(text: string): void {
+export function logToJournal(text: string): void {
   process.stdout.write(`${new Date().toISOString()} ${text}\n`);
 }

@@ -39,7 +39,7 @@ export interface RoundOptions extends JudgedOptions {
 export interface Play {
   readonly history: ClusterHistory;
   readonly loads: RoundLoads;
-  readonly note: (line: string) => void;
+  readonly onProgress: (line: string) => void;
 }
 
 /** A cluster and its faults, which have names of the type `Name`. */
@@ -90,10 +90,10 @@ export function runRound(options: RoundOptions, onProgress: (line: string) => vo
     });
     return {
       cluster,
-      play: ({ history, loads, note: record }) => {
+      play: ({ history, loads, onProgress: record }) => {
         const context: Scene = { cluster, prng: seededPrng(seed), compact: () => history.compact() };
         const schedule = { faults, durationMs: options.seconds * 1000, faultMsMax, inTurn: isSequential };
-        return runSchedule(schedule, context, { note: record, whole: () => loads.renew() });
+        return runSchedule(schedule, context, { onProgress: record, whole: () => loads.renew() });
       },
       exitViolations: (faultCounts) => exitViolations(cluster, faultCounts),
     };
@@ -136,7 +136,7 @@ export async function judgeRound<Name>(
   let whyNotChecked: string | undefined;
   try {
     await loads.waitForSuccesses(FAULT_FREE_OPERATIONS, FAULT_FREE_WITHIN_MS);
-    faultCounts = await subject.play({ history, loads, note: record });
+    faultCounts = await subject.play({ history, loads, onProgress: record });
     await loads.waitForSuccesses(FAULT_FREE_OPERATIONS, FAULT_FREE_WITHIN_MS);
     record("everything is whole: comes to rest");
     await loads.stop();

@@ -16,7 +16,7 @@ export interface ScheduleOptions {
 
 export interface ScheduleEvents {
   /** Called with a line of text for each step. */
-  readonly note: (line: string) => void;
+  readonly onProgress: (line: string) => void;
   /** Called when all faults have ended and the cluster takes writes. */
   readonly whole: () => Promise<void>;
 }
@@ -52,16 +52,16 @@ export async function runSchedule(
     const chosen = options.inTurn === true ? pendingFaults.splice(0, 1) : chooseFaults(context, options.faults);
     const faultMs = randomInteger(prng, FAULT_MS_MIN, options.faultMsMax);
     if (chosen.length === 0) {
-      events.note(`period ${period}: nothing for ${faultMs} ms`);
+      events.onProgress(`period ${period}: nothing for ${faultMs} ms`);
       await pause(faultMs);
     } else {
-      await runPeriod(context, chosen, faultMs, (line) => events.note(`period ${period}: ${line}`));
+      await runPeriod(context, chosen, faultMs, (line) => events.onProgress(`period ${period}: ${line}`));
     }
     for (const fault of chosen) faultCounts.set(fault, (faultCounts.get(fault) ?? 0) + 1);
     const from = performance.now();
     context.cluster.healAll();
     await context.cluster.untilWritable(WRITABLE_WITHIN_MS);
-    events.note(`period ${period}: whole, writable after ${Math.round(performance.now() - from)} ms`);
+    events.onProgress(`period ${period}: whole, writable after ${Math.round(performance.now() - from)} ms`);
     await events.whole();
     await pause(randomInteger(prng, ...PAUSE_RANGE_MS));
   }

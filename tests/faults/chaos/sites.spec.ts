@@ -45,7 +45,7 @@ const FAULTS: Readonly<Record<string, (sites: Sites) => Promise<void>>> = {
   },
 };
 
-async function play(seed: number, network: TestNetwork, cluster: KeptMembers, { loads, note }: Play) {
+async function play(seed: number, network: TestNetwork, cluster: KeptMembers, { loads, onProgress: note }: Play) {
   const prng = seededPrng(seed);
   for (const [name, start] of shuffled(prng, Object.entries(FAULTS))) {
     const leader = await leaderOf(cluster, WITHIN_MS);

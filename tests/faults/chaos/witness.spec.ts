@@ -134,7 +134,7 @@ async function untilWitnessOpen(cluster: KeptMembers): Promise<void> {
 
 async function play(
   context: Omit<Scene, "leader" | "follower">,
-  { loads, note }: Play,
+  { loads, onProgress: note }: Play,
 ): Promise<Map<string, number>> {
   const { network, cluster, store, prng } = context;
   for (const [name, fault] of shuffled(prng, Object.entries(FAULTS))) {

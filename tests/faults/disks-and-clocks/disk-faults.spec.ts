@@ -11,7 +11,7 @@ import {
   faultsDone,
   fillDisk,
   lieAboutSyncs,
-  noteSyncs,
+  startRecordingSyncs,
   release,
   stallSyncs,
   syncsDone,
@@ -234,7 +234,7 @@ describeWithPreloading("a faulty disk", () => {
     await using writer = start();
     await writer.does({ do: "write", path: "log", text: "text" });
     await writer.does({ do: "sync", path: "log" });
-    noteSyncs(disk());
+    startRecordingSyncs(disk());
     await writer.does({ do: "datasync", path: "log" });
     await writer.does({ do: "sync-folder", path: "." });
 

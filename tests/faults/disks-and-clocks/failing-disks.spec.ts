@@ -3,7 +3,7 @@ import {
   failSyncs,
   faultsDone,
   fillDisk,
-  noteSyncs,
+  startRecordingSyncs,
   release,
   stallSyncs,
   syncsDone,
@@ -112,7 +112,7 @@ describeWithPreloading("a cluster of three whose disks fail", () => {
     const disks = cluster.members.map((name) => diskOf(cluster, name));
     const put = (key: string): Promise<unknown> => client.put({ key: Buffer.from(key) });
     const logSyncs = async (work: () => Promise<unknown>): Promise<number> => {
-      disks.forEach(noteSyncs);
+      disks.forEach(startRecordingSyncs);
       await work();
       return disks.flatMap(syncsDone).filter((line) => /^fdatasync raft\/\d+\.log$/.test(line)).length;
     };

@@ -5,7 +5,7 @@ import { mkdirSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 import { inheritedEnvironment, killAndWait, succeed } from "../../harness/child-process";
-import { diskFaultsEnvironment, noteSyncs, release, stallSyncs, syncsDone } from "../../harness/disk-faults";
+import { diskFaultsEnvironment, startRecordingSyncs, release, stallSyncs, syncsDone } from "../../harness/disk-faults";
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
@@ -127,7 +127,7 @@ async function onFaultyDisk(): Promise<MemberCluster> {
   target.replan("m1", { flags, environment: diskFaultsEnvironment(dirname(dataDir)) });
   mkdirSync(dataDir, { mode: 0o700 });
   takeForDurable(dataDir);
-  noteSyncs(dataDir);
+  startRecordingSyncs(dataDir);
   stallSyncs(dataDir, { eachMs: SYNC_MS });
   return target;
 }

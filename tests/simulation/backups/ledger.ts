@@ -44,7 +44,7 @@ export class Ledger {
    *
    * @returns The backup that this blob completes, if any.
    */
-  note({ site, id: agentId }: AgentFacts, name: string, at: number): TrueBackup | undefined {
+  recordBlob({ site, id: agentId }: AgentFacts, name: string, at: number): TrueBackup | undefined {
     this.#written.set(name, this.target.blobs.get(name)!.bytes);
     const { id = "", part } = partsOfName(name) ?? {};
     if (part !== "manifest") return undefined;

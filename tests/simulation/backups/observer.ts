@@ -20,7 +20,7 @@ export class Observer implements AgentObserver {
   wrote(agent: AgentFacts, name: string): void {
     const { world } = this;
     this.#ownersOf(name).add(agent);
-    const backup = world.ledger.note(agent, name, world.time.now());
+    const backup = world.ledger.recordBlob(agent, name, world.time.now());
     if (backup === undefined) return;
     const {
       id,

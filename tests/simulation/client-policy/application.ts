@@ -71,7 +71,7 @@ export class Application {
       { transport, requests, choice, clock, scheduler: clock, randomId },
       async () => await transport[Symbol.asyncDispose](),
     );
-    transport.onStatus((status) => world.note(`${name} is ${status} at ${this.broker}`));
+    transport.onStatus((status) => world.trace(`${name} is ${status} at ${this.broker}`));
     this.client
       .watch(prefix(KEYS), { fromRevision: 1 })
       .forEach(({ revision, keyValue }) =>
@@ -112,7 +112,7 @@ export class Application {
     const value = this.#newName();
     const calledAt = this.world.now;
     this.#record({ kind: "put", key, value }, async () => {
-      const { revision } = (await this.writes.note(key, value, this.client.put(key, value))).header;
+      const { revision } = (await this.writes.record(key, value, this.client.put(key, value))).header;
       if (calledAt > this.lastPut.calledAt) this.lastPut = { calledAt, revision };
       return { kind: "ok", revision, result: { kind: "put" } };
     });

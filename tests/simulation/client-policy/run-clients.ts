@@ -119,7 +119,7 @@ class ClientRun {
     const leases = await this.#settled(Promise.all(this.#applications.map(({ client }) => client.lease(10))));
     await world.pass(randomInteger(world.prng, 0, 3400));
     const { mayCostLeases } = await injectFault();
-    world.note("the fault is over");
+    world.trace("the fault is over");
     await this.#expectWrites(() => false);
     await world.pass(3000);
     for (const [index, { lost }] of leases.entries())
@@ -132,7 +132,7 @@ class ClientRun {
     const { world } = this;
     const machine = randomPick(world.prng, world.machines);
     const since = world.now;
-    world.note(`${fault} of ${machine.name}${machine.leads ? " (leader)" : ""} fails`);
+    world.trace(`${fault} of ${machine.name}${machine.leads ? " (leader)" : ""} fails`);
     if (fault === "lone gateway") world.cutGatewayOff(machine);
     else world.silence(machine, fault, SERVICE_FAULT_MS);
     const isElecting = fault === "raft-node" && machine.leads;
@@ -164,9 +164,9 @@ class ClientRun {
     const isTotal = stopsAll(fault);
     const names = minority.map(({ name, leads }) => (leads ? `${name} (leader)` : name)).join();
     const where = isTotal || fault === "message loss" ? "" : ` of ${names}`;
-    world.note(`${fault}${where} for ${ms} ms; brokers notice a partition after ${noticedAfterMs} ms`);
+    world.trace(`${fault}${where} for ${ms} ms; brokers notice a partition after ${noticedAfterMs} ms`);
     if (!isTotal && randomChance(prng, 0.4)) {
-      world.note("burst");
+      world.trace("burst");
       randomPick(prng, this.#applications).burst(randomPick(prng, [300, 300, 2500]), 30);
       await world.pass(randomInteger(prng, 0, 30));
     }
@@ -211,7 +211,7 @@ class ClientRun {
     const since = world.now;
     const serves = (machine: Machine): boolean => machine.leads && !isCutOff(machine);
     check(await world.until(() => world.machines.some(serves), 10_000), "no leader is elected");
-    world.note("the majority has a leader");
+    world.trace("the majority has a leader");
     const late = (): Application[] => this.#applications.filter(({ lastPut }) => lastPut.calledAt <= since);
     await world.until(() => late().length === 0, WRITES_RESUME_MS);
     check(
@@ -220,7 +220,7 @@ class ClientRun {
         .map(({ name, broker }) => `${name} at ${broker}`)
         .join()} can't write`,
     );
-    world.note("all clients write");
+    world.trace("all clients write");
   }
 
   /** One client has many calls waiting, so that a repetition of each would exceed the limit. */
@@ -232,7 +232,7 @@ class ClientRun {
     await world.pass(ms - 1000);
     busy.burst(STALLED_CALLS, 0); // by now, its gateway may know that it has no leader
     await world.pass(1000);
-    world.note(
+    world.trace(
       `further requests and probes: ${this.#applications.map((application) => `${application.furtherRequests}+${application.probes}`).join()}`,
     );
     // A gateway gives up on a read after its own timeout, and the client then repeats it.

@@ -54,7 +54,7 @@ export class World {
     return this.cluster.time.now();
   }
 
-  note(text: string): void {
+  trace(text: string): void {
     this.story.push(`${(this.now / 1000).toFixed(2)} ${text}`);
   }
 

@@ -20,7 +20,7 @@ export class WriteLedger {
   }
 
   /** Records a put that has just been called, and later its outcome. */
-  note<T>(key: string, name: string, put: Promise<T>): Promise<T> {
+  record<T>(key: string, name: string, put: Promise<T>): Promise<T> {
     const write: Write = { key, name, called: ++this.#steps, ended: Infinity, outcome: "pending" };
     this.#writes.push(write);
     const end = (outcome: Write["outcome"]): void => {

@@ -44,7 +44,7 @@ function writeKey({ client, name, writes }: Application, { prng }: World, round:
       { ttlSeconds: randomInteger(prng, 900, 999) },
       { keepTtl: true },
     ]);
-    void writes.note(key, written, client.put(key, value, { ...options, timeoutMs: WRITE_TIMEOUT_MS }));
+    void writes.record(key, written, client.put(key, value, { ...options, timeoutMs: WRITE_TIMEOUT_MS }));
   }
 }
 

@@ -61,13 +61,13 @@ export class Environment {
     return new PausableProcess(new ProcessClock(this.time), crashPoints);
   }
 
-  note(text: string, details?: object): void {
+  trace(text: string, details?: object): void {
     const line = `${(this.time.now() / 1000).toFixed(2)} ${text}`;
     this.story.push(details === undefined ? line : `${line} ${jsonWithIds(details).replace(/\s+/g, "")}`);
   }
 
   loggerOf(name: string): Logger {
-    return listeningLogger((text) => this.note(`${name}: ${text}`));
+    return listeningLogger((text) => this.trace(`${name}: ${text}`));
   }
 
   /** Stores the error of a rejected promise until `advance` can throw it. */

@@ -109,11 +109,11 @@ export class MachineProcess extends NodeHost {
     const awaitsRecovery = awaitedRecovery(lineage, volume.member!.disks.log.end) !== undefined;
     if (!isNew && !isFresh && !awaitsRecovery) await monitor.awaitPredecessor();
     if (machine.process !== this) return;
-    world.note(`${name} runs`, lineage);
+    world.trace(`${name} runs`, lineage);
     volume.member!.start();
     void monitor.run();
     await this[Symbol.asyncDispose]();
-    await this.noteRunning(run);
+    await this.recordRunning(run);
   }
 
   wire({ log, state, decision }: SimulatedStart, node: () => RaftNode): Wiring {
@@ -147,7 +147,7 @@ export class MachineProcess extends NodeHost {
         failover: {
           drawId: () => world.drawId(),
           record: () => this.record(),
-          note: (proposedFailovers) => this.write({ ...this.record(), proposedFailovers }),
+          storeProposals: (proposedFailovers) => this.write({ ...this.record(), proposedFailovers }),
           begin: async (order) => {
             await this.write(markOrdered(this.record(), order));
             clock.setTimer(300, () => machine.restart());

@@ -60,7 +60,7 @@ export class Machine {
 
   crash(powerLoss = true): void {
     if (this.process === undefined) return;
-    this.world.note(`${this.name} ends`);
+    this.world.trace(`${this.name} ends`);
     this.process.clock.kill();
     this.process = undefined;
     this.world.network.crash(this.name);
@@ -80,7 +80,7 @@ export class Machine {
 
   /** Called after each durable change. @throws {Crashed} */
   stepped(what: string, details?: object): void {
-    this.world.note(`${this.name} ${what}`, details);
+    this.world.trace(`${this.name} ${what}`, details);
     this.stepsLeft -= 1;
     if (this.stepsLeft !== 0) return;
     this.crash();
@@ -129,7 +129,7 @@ export class Machine {
         },
         TOKEN_KEY,
       );
-      if (outcome?.obstacle !== undefined) world.note(`${this.name} drops its order: ${outcome.obstacle}`);
+      if (outcome?.obstacle !== undefined) world.trace(`${this.name} drops its order: ${outcome.obstacle}`);
     } finally {
       member.disks.settle();
     }

@@ -91,7 +91,7 @@ export class Operator {
     ): Promise<quorate.api.v1.SiteResponse | undefined> =>
       world.awaitResponse((done) =>
         gateway.failOver(SiteRequest.encode(request).finish(), (outcome) => {
-          world.note(`${name}: site failover`, outcome.kind === "ok" ? request : outcome);
+          world.trace(`${name}: site failover`, outcome.kind === "ok" ? request : outcome);
           done(outcome.kind === "ok" ? SiteResponse.decode(outcome.bytes) : undefined);
         }),
       );
@@ -115,11 +115,11 @@ export class Operator {
   /** `quorate recover` on this machine, and then on the one that it names. */
   async recover(machine: Machine, keep: boolean, events: CommandEvents = {}): Promise<void> {
     const { world } = this;
-    world.note(`operator at ${machine.name}: recover${keep ? " --keep" : ""}`);
+    world.trace(`operator at ${machine.name}: recover${keep ? " --keep" : ""}`);
     try {
       const refusal = await this.#runPlanner(machine, keep, events);
       if (refusal !== undefined) {
-        world.note(`operator is refused: ${refusal.kind}`);
+        world.trace(`operator is refused: ${refusal.kind}`);
         const named = world.live.find(
           ({ name }) => refusal.kind === "copy-elsewhere" && refusal.member === name,
         );
@@ -226,7 +226,7 @@ export class Operator {
 
   #confirm(lines: readonly string[], reachableCopies: readonly Position[], abandonedSides: readonly Position[] = []): void {
     const shown = lines.join(" ");
-    this.world.note(
+    this.world.trace(
       `operator confirms: ${lines.filter((line) => /lost|LOST|data of|copy of/.test(line)).join(" ")}`,
     );
     this.#confirmedPlans.push({ shown, at: this.world.now, reached: reachableCopies, given: abandonedSides });
@@ -243,7 +243,7 @@ export class Operator {
   }
 
   #afterStep(what: string): void {
-    this.world.note(`the command ${what}`);
+    this.world.trace(`the command ${what}`);
     this.stepsLeft -= 1;
     if (this.stepsLeft === 0) throw new Crashed();
   }

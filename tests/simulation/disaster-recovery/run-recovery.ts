@@ -107,7 +107,7 @@ class RecoveryScenario {
     if (source === undefined || source.process !== undefined || !world.hasSites) return;
     if (world.live.length === world.machines.length && randomChance(prng, 0.5)) {
       source.isLost = true;
-      world.note(`${source.name} is lost for good`);
+      world.trace(`${source.name} is lost for good`);
     }
     // If the source is not lost, it may stay away, and return with its recovery intent after the command was repeated.
     if (source.isLost || (this.#survivors.length > 2 && randomChance(prng, 0.5)))

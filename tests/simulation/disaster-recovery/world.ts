@@ -17,7 +17,7 @@ export class World extends Environment {
 
   /** Partitions these machines from the others, and heals all earlier partitions. */
   partition(isolated: readonly Machine[]): void {
-    this.note(`the network cuts off: ${isolated.map(({ name }) => name).join() || "nobody"}`);
+    this.trace(`the network cuts off: ${isolated.map(({ name }) => name).join() || "nobody"}`);
     this.#isolated = isolated;
     this.network.faults.clear();
     for (const machine of this.machines)

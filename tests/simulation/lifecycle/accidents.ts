@@ -59,7 +59,7 @@ export class Accidents {
     const machine = randomPick(world.prng, this.machines);
     this.#followUp =
       kind in FOLLOW_UPS && randomChance(world.prng, 0.5) ? FOLLOW_UPS[kind as keyof typeof FOLLOW_UPS] : undefined;
-    world.note(`ACCIDENT ${kind} at ${machine.name}`);
+    world.recordEvent(`ACCIDENT ${kind} at ${machine.name}`);
     if (!this.#snapshots.has(machine) || randomChance(world.prng, 0.2))
       this.#snapshots.set(machine, copyOf(machine.disk));
     world.nodes.forEach(mayUpdate);

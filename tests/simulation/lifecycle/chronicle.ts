@@ -66,7 +66,7 @@ export class Chronicle {
   }
 
   /** Adds a line to the trace, and records that something has changed. */
-  note(text: string, details?: object): void {
+  recordEvent(text: string, details?: object): void {
     this.changedAt = this.now;
     this.trace?.(`${this.now / 1000} s: ${text}`, details);
   }

@@ -66,7 +66,7 @@ export async function followAdvice(world: World): Promise<void> {
     for (const candidate of [...choices, ...advice.slice(first), ...advice.slice(0, first)]) {
       action = follow(candidate, world);
       if (action === undefined) continue;
-      world.note(`ADVICE at ${candidate.machine.name}, followed for ${action.member}:`, { remedy: candidate.remedy });
+      world.recordEvent(`ADVICE at ${candidate.machine.name}, followed for ${action.member}:`, { remedy: candidate.remedy });
       break;
     }
     check(action !== undefined, () => `no advice helps: ${world.machines.map(describeMachine).join("; ")}`);

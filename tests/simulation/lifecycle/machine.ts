@@ -117,7 +117,7 @@ export class Machine {
   }
 
   end(reason?: Ending): void {
-    if (reason !== undefined) this.world.note(`${this.name} ends: ${this.describe(reason).text}`);
+    if (reason !== undefined) this.world.recordEvent(`${this.name} ends: ${this.describe(reason).text}`);
     if (this.node !== undefined) this.node.leader = undefined;
     this.host = undefined;
     this.node = undefined;
@@ -274,7 +274,7 @@ export class Machine {
     const { disk, world } = this;
     const memberId = identity.memberId as MemberId;
     const { clusterId } = identity;
-    world.note(`${this.name} runs (${dataAction}) as ${memberId} in cluster ${clusterId}`);
+    world.recordEvent(`${this.name} runs (${dataAction}) as ${memberId} in cluster ${clusterId}`);
     check(
       dataAction !== "open" || retirementIn(disk.record, clusterId) === undefined,
       () => `${this.name} votes again with data that it has retired`,

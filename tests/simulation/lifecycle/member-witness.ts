@@ -11,7 +11,7 @@ import {
   type RaftStatus,
 } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX, isOldVersion, type MembershipChange } from "@quorate/state-machine";
-import { forbiddingEntry, NOTE_MS, type StoredObject } from "@quorate/witness";
+import { forbiddingEntry, NOTE_INTERVAL_MS, type StoredObject } from "@quorate/witness";
 import { Witness } from "../../../libs/raft/src/member/witness";
 import type { Seen } from "../../../services/raft-node/src/witness/witness-answers";
 import { witnessFactsOf } from "../../../services/raft-node/src/witness/witness-facts";
@@ -102,7 +102,7 @@ export class MemberWitness {
     const isWriting = leader !== undefined && term === data.term && isVoter(this.configuration, id);
     const leads = leader === this.member;
     for (const witnessKey of isWriting ? Object.values(objectsOf(this.configuration)) : []) {
-      if (now - (this.#noteWrittenAt.get(witnessKey) ?? -Infinity) < NOTE_MS) continue;
+      if (now - (this.#noteWrittenAt.get(witnessKey) ?? -Infinity) < NOTE_INTERVAL_MS) continue;
       const { clusterId, mark } = lineage;
       const note = {
         member: id,
@@ -118,8 +118,8 @@ export class MemberWitness {
     }
     if (!isWriting || !leads || newest === undefined || objects.faults.has(machine))
       return void (this.#recentWrites = []);
-    this.#recentWrites = [{ object: newest, writes }, ...this.#recentWrites.slice(0, NOTE_MS / 1000)];
-    const old = this.#recentWrites[NOTE_MS / 1000];
+    this.#recentWrites = [{ object: newest, writes }, ...this.#recentWrites.slice(0, NOTE_INTERVAL_MS / 1000)];
+    const old = this.#recentWrites[NOTE_INTERVAL_MS / 1000];
     if (old?.object === newest && objects.wroteLast(machine, newest, id))
       objects.protectedWrites.set(newest, old.writes);
   }
@@ -193,7 +193,7 @@ export class MemberWitness {
       if (!this.#core.handleResponse(object, state as ObjectState)) return;
       if (stored?.kind === "claimed" && stored.half.includes(this.member.id))
         this.#protectedAtClaim.set(object, protectedWrites);
-      machine.world.note(`${machine.name} hears of the claim of ${object}`, stored);
+      machine.world.recordEvent(`${machine.name} hears of the claim of ${object}`, stored);
     });
   }
 

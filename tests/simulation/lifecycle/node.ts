@@ -209,7 +209,7 @@ export class Node {
     this.#contradictedTicks = 0;
     this.#health.forget();
     data.log = [...data.log, { ...lastOf(data), term }];
-    this.machine.world.note(`${this.machine.name} leads ${origin!.name} in term ${term}`);
+    this.machine.world.recordEvent(`${this.machine.name} leads ${origin!.name} in term ${term}`);
     this.lead();
   }
 
@@ -290,7 +290,7 @@ export class Node {
     const membership = isSettled ? changed(this.membership, change) : undefined;
     if (membership === undefined) return false;
     data.log = [...data.log, { ...lastOf(data), term: data.term, membership }];
-    machine.world.note(`${machine.name} proposes`, change);
+    machine.world.recordEvent(`${machine.name} proposes`, change);
     return true;
   }
 
@@ -396,7 +396,7 @@ export class Node {
       };
     });
     const { now } = this.machine.world;
-    this.#health.note({ sightings, beganAt: now, endedAt: now, applied: this.data.commit });
+    this.#health.recordSurvey({ sightings, beganAt: now, endedAt: now, applied: this.data.commit });
   }
 
   #situation(): Situation {
@@ -428,7 +428,7 @@ export class Node {
 
   #retire(cause: RetirementCause): void {
     const { machine, data } = this;
-    machine.world.note(`${machine.name} retires: ${cause.state}`);
+    machine.world.recordEvent(`${machine.name} retires: ${cause.state}`);
     storeRecord(machine.disk, markRetired(machine.disk.record, cause, data.clusterId));
     machine.restart();
   }

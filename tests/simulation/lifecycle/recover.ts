@@ -84,7 +84,7 @@ export class RecoverCommand {
         case "order":
           return void this.#storeIntent(step.plan);
         case "refuse":
-          machine.world.note(`recover refuses at ${machine.name}: ${step.refusal.kind}`);
+          machine.world.recordEvent(`recover refuses at ${machine.name}: ${step.refusal.kind}`);
           return step.refusal;
         case "finish":
         case "end-dry-run":
@@ -125,7 +125,7 @@ export class RecoverCommand {
     const { world, disk } = machine;
     if (plan.otherSide !== undefined) confirmLossOfSide(machine, plan.otherSide);
     if (plan.kind === "keep-side") {
-      world.note(`${machine.name} keeps its side`);
+      world.recordEvent(`${machine.name} keeps its side`);
       disk.inPlaceIntent = keepOrderFor(plan, world.now);
       return;
     }
@@ -213,7 +213,7 @@ function storeInPlaceIntent(machine: Machine, plan: NewClusterPlan, holders: Cop
   const { world, disk, name } = machine;
   const inUse = [...holders.values()].filter(({ kind }) => kind !== "quarantined");
   world.confirmLoss(inUse.map((dataCopy) => dataCopy.disk.data!.origin!));
-  world.note(`${name} is recovered in place`);
+  world.recordEvent(`${name} is recovered in place`);
   disk.inPlaceIntent = createInPlaceIntent(plan, 2n * world.nextId() + 1n, world.now);
 }
 
@@ -239,7 +239,7 @@ function stageRestore(machine: Machine, plan: NewClusterPlan, holders: CopiesByD
   const ids = { memberId, clusterId };
   world.recoveries.push({ origin, writes: lastOf(data).writes });
   world.confirmLoss(origin.replaces);
-  world.note(`${name} is recovered from ${chosen.name} as ${origin.name}`);
+  world.recordEvent(`${name} is recovered from ${chosen.name} as ${origin.name}`);
   disk.restoreOrder = {
     data: { ...ids, origin, term: 1, commit: 1, starts: 0, log },
     quarantined: quarantining(disk),

@@ -43,7 +43,7 @@ export async function runLife(
     else accidents.happen();
   }
   for (let ticks = accidents.hasStaging ? 30 : 0; ticks > 0; ticks -= 1) await accidents.tick();
-  world.note("THE ACCIDENTS STOP");
+  world.recordEvent("THE ACCIDENTS STOP");
   accidents.end();
   await followAdvice(world);
   if (hasWitness) await witness.checkReserve();

@@ -53,7 +53,7 @@ export class SiteOperator {
     const others = machines.filter((machine) => !siteMachines.includes(machine));
     const action = randomPick(prng, ["switch", "switch", "cut", "kill", "return", "return", "failover"]);
     if (siteMachines.length === 0) return;
-    world.note(`SITES ${action} for ${site}`);
+    world.recordEvent(`SITES ${action} for ${site}`);
     if (action === "return") {
       world.network.repair();
       for (const machine of machines) machine.start();
@@ -95,7 +95,7 @@ export function failOver(
   if (queried === undefined || queried.isFenced) return undefined;
   const survey = surveySites(queried);
   const plan = judgeFailover({ site, dryRun: false }, survey, world.now);
-  if ("refusal" in plan) return void world.note(plan.refusal);
+  if ("refusal" in plan) return void world.recordEvent(plan.refusal);
   const responsive = [queried, ...queried.peers()];
   const { data, lineage } = responsive.find(({ id }) => id === plan.sourceId)!;
   check(
@@ -110,7 +110,7 @@ export function failOver(
     () => "a failover drops acknowledged writes of a voter that answers",
   );
   const source = world.machines.find(({ disk }) => disk.data === data)!;
-  world.note(`${source.name} gets the order to fail over`);
+  world.recordEvent(`${source.name} gets the order to fail over`);
   const clusterId = 2n * world.nextId() + 1n;
   const others = [...new Set(survey.reports.flatMap(({ abandoned = [] }) => abandoned))].map((id) => ({
     clusterId: id,

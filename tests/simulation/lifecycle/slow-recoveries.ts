@@ -1,6 +1,6 @@
 import { randomChance, randomPick } from "@quorate/base";
 import type { RecoveryOptions } from "@quorate/lifecycle";
-import { NOTE_MS } from "@quorate/witness";
+import { NOTE_INTERVAL_MS } from "@quorate/witness";
 import type { Machine } from "./machine";
 import { RecoverCommand, type Pause } from "./recover";
 import type { World } from "./world";
@@ -8,7 +8,7 @@ import type { World } from "./world";
 const PAUSES_MS: Readonly<Record<Pause, readonly number[]>> = {
   prompt: [0, 1000, 3000, 10_000, 30_000],
   laterSurvey: [3000],
-  laterWitness: [1.5 * NOTE_MS],
+  laterWitness: [1.5 * NOTE_INTERVAL_MS],
 };
 
 /** The runs of `quorate recover` that wait for the operator's response, or for their second check. Some can't read the backups. */
@@ -38,7 +38,7 @@ export class SlowRecoveries {
     const { world } = this;
     const pause = command.run();
     if (typeof pause !== "string") return;
-    world.note(`recover waits at ${command.machine.name}: ${pause}`);
+    world.recordEvent(`recover waits at ${command.machine.name}: ${pause}`);
     this.#resumeAt.set(command, world.now + randomPick(world.prng, PAUSES_MS[pause]));
   }
 }

@@ -368,7 +368,7 @@ export class StartHost implements LifecycleHost {
 
   #afterChange(text: string, details?: object): Promise<void> {
     const { world, name } = this.machine;
-    world.note(`${name} ${text}`, details);
+    world.recordEvent(`${name} ${text}`, details);
     world.network.changed();
     this.changesLeft -= 1;
     return this.changesLeft > 0 ? Promise.resolve() : Promise.reject(new Killed());

@@ -23,7 +23,7 @@ export class WitnessOperator {
     const { prng, objects, network } = world;
     const action = randomPick(prng, ACTIONS);
     const half = this.#pickHalf(machines);
-    world.note(`WITNESS ${action}, with the half ${half.map(({ name }) => name).join()}`);
+    world.recordEvent(`WITNESS ${action}, with the half ${half.map(({ name }) => name).join()}`);
     switch (action) {
       case "kill":
         return half.forEach((machine) => machine.end());

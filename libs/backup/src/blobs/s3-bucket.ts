@@ -251,7 +251,7 @@ export class S3Bucket implements AsyncDisposable {
   ): Promise<void> {
     const reason = describeFailure(failure, idleMs);
     if (attempt < attemptsMax && isTemporary(failure) && !until.aborted) {
-      trouble.note(reason);
+      trouble.recordFailure(reason);
       const longest = backOffMs({ firstMs: this.limits.firstPauseMs, maxMs: PAUSE_MS_MAX }, attempt);
       // Random, so that clients that failed together don't come back together.
       await pauseUnlessAborted(longest * (0.5 + Math.random() / 2), until);

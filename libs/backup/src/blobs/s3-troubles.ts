@@ -1,7 +1,7 @@
 /** The retry status of one request. Dispose of it when the request ends. */
 export interface RequestTrouble extends Disposable {
   /** Records that an attempt failed, and that another one follows. */
-  note(reason: string): void;
+  recordFailure(reason: string): void;
   /** The request makes progress again. */
   clear(): void;
 }
@@ -22,7 +22,7 @@ export class S3Troubles {
       clear();
       this.#reasons.set(request, reason);
     };
-    const request: RequestTrouble = { note: recordFailure, clear, [Symbol.dispose]: clear };
+    const request: RequestTrouble = { recordFailure, clear, [Symbol.dispose]: clear };
     return request;
   }
 }

@@ -15,7 +15,7 @@ import { readSmallFile } from "@quorate/files";
 import { eventPrefixBytes } from "@quorate/protocol";
 import { BrokerAccessError, identityIn } from "@quorate/transport-nats";
 import type { BrokerLogin } from "./broker-users";
-import { notedPrefixes, secretFilesOf, secretPathOf } from "./credential-files";
+import { readEventPrefixes, secretFilesOf, secretPathOf } from "./credential-files";
 
 /** The content of `applications.txt`: whether each secret gives access, by the name of its file. */
 export type SecretList = ReadonlyMap<string, "admitted" | "removed">;
@@ -90,7 +90,7 @@ export function applicationLogins(
   const applications = [...names].map((name): BrokerLogin => ({
     name,
     roles: ["client"],
-    hears: notedPrefixes(directory, name)?.map(eventPrefixBytes),
+    hears: readEventPrefixes(directory, name)?.map(eventPrefixBytes),
     ...identityIn(
       join(
         directory,

@@ -44,7 +44,7 @@ export function secretPathOf(directory: string, name: string): string {
  *
  * @param prefixes `undefined` allows all events that are published.
  */
-export function noteHeardPrefixes(
+export function writeEventPrefixes(
   directory: string,
   name: string,
   prefixes: readonly string[] | undefined,
@@ -59,7 +59,7 @@ export function noteHeardPrefixes(
  *
  * @throws {BrokerAccessError} The file is invalid or unreadable.
  */
-export function notedPrefixes(directory: string, name: string): string[] | undefined {
+export function readEventPrefixes(directory: string, name: string): string[] | undefined {
   const path = join(directory, `${name}.events`);
   let text: string;
   try {

@@ -132,7 +132,7 @@ export class ApplicationConnection {
       line: (text) => this.#handleBrokerLine(text),
       payload: (bytes) => this.#toClient.pass(bytes),
       metBug,
-      wrote: () => unread.note(client),
+      wrote: () => unread.recordWrite(client),
     });
     const onRefused = (why: "too-late" | "too-many"): void => this.#refuse(why);
     this.#upload = new Upload(options.address, { incomplete, turns, pipe: this.#toBroker, refused: onRefused });

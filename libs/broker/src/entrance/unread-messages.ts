@@ -41,7 +41,7 @@ export class UnreadMessages {
   }
 
   /** Updates a client's backlog, and enforces the limits. Call it after each write to a client. It may disconnect this client or others. */
-  note(client: Client): void {
+  recordWrite(client: Client): void {
     const addedBytes = this.#updateBacklog(client, client.writableLength);
     if (addedBytes < 0 && this.#backlogs.has(client))
       this.#backlogs.set(client, { bytes: client.writableLength, since: this.clock.now() });

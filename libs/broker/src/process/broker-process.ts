@@ -113,7 +113,7 @@ export class BrokerProcess {
   }
 
   /** Records whether the configuration locks the routes, so that the log can say why a peer is refused. */
-  noteLock(isLocked: boolean): void {
+  setRoutesLocked(isLocked: boolean): void {
     this.#routeProblems.isLocked = isLocked;
   }
 

@@ -13,7 +13,7 @@ import {
 import type { Greeting, Notice, RunningFacts } from "../facts";
 import { observe } from "../observations";
 import type { Vacated } from "../record";
-import { leftUrls, mergeVacated, noteMove, stillVacated } from "./moves";
+import { leftUrls, mergeVacated, recordAfterMove, stillVacated } from "./moves";
 
 const own = (...urls: string[]) => urls.map((url) => ({ memberId: 1n, url }));
 const moving = (from: string[], to: string[], vacated = own()) =>
@@ -29,7 +29,7 @@ describe("a starting member", () => {
   });
 
   it("has returned if one of its addresses is a vacated one", () => {
-    expect(noteMove(moving(["b"], ["c", "a"], own("a")), IDENTITY)).toHaveProperty("addresses", {
+    expect(recordAfterMove(moving(["b"], ["c", "a"], own("a")), IDENTITY)).toHaveProperty("addresses", {
       own: ["b"],
       vacated: undefined,
     });
@@ -37,7 +37,7 @@ describe("a starting member", () => {
 
   it("notes eight addresses at most", () => {
     const after = (count: number) =>
-      noteMove(moving(["a"], ["b"], own(...Array.from("12345678").slice(0, count))), IDENTITY);
+      recordAfterMove(moving(["a"], ["b"], own(...Array.from("12345678").slice(0, count))), IDENTITY);
     expect([after(7)?.addresses.vacated?.length, after(8)]).toEqual([8, undefined]);
   });
 });

@@ -22,7 +22,7 @@ import { vacatedUrls, withAddresses, type Identity, type MemberRecord, type Vaca
 const VACATED_MAX = 8;
 
 /** Returns the record with the vacated addresses brought up to date, if the member has moved since its last start. A starting member must write it before it connects to any peer. */
-export function noteMove(input: Facts, identity: Identity): MemberRecord | undefined {
+export function recordAfterMove(input: Facts, identity: Identity): MemberRecord | undefined {
   const { record } = input.directory;
   const { vacated = [] } = record.addresses;
   const knownVacated = vacatedUrls(record.addresses);

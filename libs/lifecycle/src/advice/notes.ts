@@ -4,7 +4,7 @@ import { keptRevisionsText, remedyText } from "./remedy";
 import { unfitnessText, type Unfitness } from "./unfit-data";
 
 /** What a starting member logs as a warning. */
-export type Note =
+export type StartWarning =
   | { readonly kind: "admitted"; readonly memberId: bigint }
   | { readonly kind: "recovery-cancelled" }
   | { readonly kind: "unused-log-quarantined" }
@@ -30,7 +30,7 @@ const WHY_MEMBER_LEAVES = {
   cancellation: "the recovery that this member has followed is cancelled",
 };
 
-export function noteText(warning: Note): string {
+export function startWarningText(warning: StartWarning): string {
   const ifCloned = `If these data are a copy, it still has the ids of its original. ${remedyText({ kind: "separate-copy" })}`;
   switch (warning.kind) {
     case "admitted":

@@ -90,7 +90,7 @@ describe("a member that asks for admission", () => {
     const stored = step(told("granted"));
     const identity = { ...IDENTITY, memberId: 7n, origin: "joined", hasRun: false, peers: [] };
     expect(withAdvice(stored)).toEqual({
-      ...{ kind: "write", note: { kind: "admitted", memberId: 7n }, ...says(/admitted/) },
+      ...{ kind: "write", warning: { kind: "admitted", memberId: 7n }, ...says(/admitted/) },
       record: { ...EMPTY.record, identity, lineage: LINEAGE, membership: ADMITTED },
     });
     const { record } = stored as { record: MemberRecord };

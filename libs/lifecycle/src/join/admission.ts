@@ -32,7 +32,7 @@ export function joinUnderNewId(input: Facts, clusterId = input.flags.givenIds?.c
   const id = findStoredId(input);
   if (id === undefined)
     return directory.contents === "unused-log"
-      ? { kind: "quarantine", part: "data", note: { kind: "unused-log-quarantined" } }
+      ? { kind: "quarantine", part: "data", warning: { kind: "unused-log-quarantined" } }
       : write({ ...record, membership: { state: "joining", memberId: randomIds.memberId } });
   const outcome = askLeader(input, "admission", { id, requestedRole: requestedRoleOf(input), clusterId });
   if (outcome.kind === "pending") return outcome.step;

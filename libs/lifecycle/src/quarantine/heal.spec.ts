@@ -76,7 +76,7 @@ describe("healing", () => {
     });
     expect(advised(heal, state)).toMatchObject({
       part: "state",
-      note: { kind: "state-quarantined", unfitness: { kind: "corrupt", why: "bad block" } },
+      warning: { kind: "state-quarantined", unfitness: { kind: "corrupt", why: "bad block" } },
       ...says(/bad block/),
     });
   });

@@ -33,7 +33,7 @@ export function healUnfitData(input: Facts, identity: Identity): Step | undefine
     return { kind: "wait", reason: { kind: "no-room", hindrance: problem }, ms: DISK_SPACE_RETRY_MS };
   // The log has the member's votes, so the member keeps its id and needs no leader's consent. It fetches the state again once it runs.
   if (isLogUsable)
-    return { kind: "quarantine", part: "state", note: { kind: "state-quarantined", unfitness: dataProblem } };
+    return { kind: "quarantine", part: "state", warning: { kind: "state-quarantined", unfitness: dataProblem } };
   return connectAs(input, identity) ?? quarantineLog(input, identity, dataProblem);
 }
 
@@ -57,7 +57,7 @@ function quarantineLog(input: Facts, identity: Identity, dataProblem: Unfitness)
   const peers = identity.peers.filter((url) => network?.avoided?.includes(url) !== true);
   if (flags.givenIds === undefined && (!identity.hasRun || peers.length < identity.peers.length))
     return write({ ...record, identity: { ...identity, hasRun: true, peers } });
-  return { kind: "quarantine", part: "data", note: { kind: "data-quarantined", unfitness: dataProblem } };
+  return { kind: "quarantine", part: "data", warning: { kind: "data-quarantined", unfitness: dataProblem } };
 }
 
 /** Reads how far retired data reach, and records any committed writes in them that the leader lacks. */

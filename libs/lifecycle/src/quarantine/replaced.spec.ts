@@ -45,7 +45,7 @@ describe("a member of a replaced cluster", () => {
     expect(step({})).toMatchObject(asks("dryRun", { request: { id: 77n, requestedRole: "voter" } }));
     expect(step({ dryRun: { kind: "expired", why: "" } }).kind).toBe("refuse");
     expect(withAdvice(step(GRANTED))).toMatchObject({
-      note: { kind: "member-quarantined", after: "recovery", extraWrites },
+      warning: { kind: "member-quarantined", after: "recovery", extraWrites },
       ...says(/hold revisions 7 to 8/),
     });
   });

@@ -4,7 +4,7 @@ import { askLeader, requestedRoleOf } from "../join";
 import { isClusterFailedOver } from "../observations";
 import type { Retired } from "../record";
 import { refuse, type Step } from "../step";
-import { noteExtraWrites } from "./extra-writes";
+import { recordExtraWrites } from "./extra-writes";
 
 /**
  * Decides for data whose cluster a recovery has replaced. They stay in place until the other cluster would admit their member, because that
@@ -21,7 +21,7 @@ export function quarantineReplacedData(input: Facts, retirement: Retired): Step 
   if (outcome.kind === "refused") return refuse({ kind: "rejoin-refused", verdict: outcome.verdict });
   const after = quarantineCause(input);
   const warning = { kind: "member-quarantined", after, extraWrites: retirement.extraWrites } as const;
-  return noteExtraWrites(input, retirement) ?? { kind: "quarantine", part: "member", note: warning };
+  return recordExtraWrites(input, retirement) ?? { kind: "quarantine", part: "member", warning };
 }
 
 function quarantineCause(input: Facts): "cancellation" | "failover" | "recovery" {

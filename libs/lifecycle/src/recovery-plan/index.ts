@@ -5,4 +5,4 @@ export { planRecovery } from "./plan-recovery";
 export type * from "./plans";
 export type * from "./steps";
 export { judgeWitness, provesLoss, type WitnessFinding } from "./witness-finding";
-export { isFullyRead, mayBeAlive, newNote, type WitnessReading } from "./witness-reading";
+export { isFullyRead, mayBeAlive, findNewNote, type WitnessReading } from "./witness-reading";

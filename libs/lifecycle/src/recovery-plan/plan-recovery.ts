@@ -13,7 +13,7 @@ import type { RecoveryFacts } from "./facts";
 import type { Choice, NewClusterPlan, Plan, RecoveryDirectory, SplitBrainSide } from "./plans";
 import { ask, refuse, type RecoveryStep } from "./steps";
 import { harmlessStops, judgeWitness, provesLoss, type WitnessFinding } from "./witness-finding";
-import { isFullyRead, mayBeAlive, newNote, type WitnessReading } from "./witness-reading";
+import { isFullyRead, mayBeAlive, findNewNote, type WitnessReading } from "./witness-reading";
 
 /** Returns the next step. If a decision needs missing information, the step is a query, and the host calls again with the response. */
 export function planRecovery(input: RecoveryFacts): RecoveryStep {
@@ -160,7 +160,7 @@ function refuseAfterNewNote(
   after: WitnessReading,
   { members }: Survey,
 ): RecoveryStep | undefined {
-  const note = newNote(before, after);
+  const note = findNewNote(before, after);
   if (note === undefined) return undefined;
   const member = members.find(({ id }) => id === note.member)?.name ?? hexId(note.member);
   return refuse({ kind: "witness-note", member, isAlive: !note.isStopped && isFullyRead(before) });

@@ -34,7 +34,7 @@ export function mayBeAlive({ notes }: WitnessReading, { copies }: Survey): boole
 }
 
 /** Returns a note that was written between two readings. Only a voter that runs, or that has just stopped, writes one. */
-export function newNote(before: WitnessReading, after: WitnessReading): VoterNote | undefined {
+export function findNewNote(before: WitnessReading, after: WitnessReading): VoterNote | undefined {
   const isSame = (one: VoterNote, other: VoterNote): boolean =>
     one.member === other.member && one.writtenAt === other.writtenAt && one.isStopped === other.isStopped;
   return after.notes.find((note) => !before.notes.some((old) => isSame(old, note)));

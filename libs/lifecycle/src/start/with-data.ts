@@ -8,8 +8,8 @@
  * So every doubt is settled before the first vote, and data are never deleted. They are *retired*, which says in the record that they must
  * not vote again, and later *quarantined*, which moves them to another directory.
  */
-import { leftUrls, noteMove } from "../addresses";
-import type { Note } from "../advice";
+import { leftUrls, recordAfterMove } from "../addresses";
+import type { StartWarning } from "../advice";
 import { connectAs } from "../brokers";
 import type { Facts } from "../facts";
 import { askLeader, joinUnderNewId, needsNewId, requestedRoleOf } from "../join";
@@ -62,7 +62,7 @@ function refuseClone(input: Facts, identity: Identity): Step | undefined {
 }
 
 function writeMove(input: Facts, identity: Identity): Step | undefined {
-  const newRecord = noteMove(input, identity);
+  const newRecord = recordAfterMove(input, identity);
   return newRecord && write(newRecord);
 }
 
@@ -104,7 +104,7 @@ function runWithData(input: Facts, identity: Identity): Step {
   const { flags, directory } = input;
   const { cluster, clusterId } = identity;
   const abandonedUrls = leftUrls(input, identity);
-  const warnings: Note[] = [];
+  const warnings: StartWarning[] = [];
   if (flags.forceNewCluster) warnings.push({ kind: "force-ignored", because: "repeated" });
   if (abandonedUrls.length > 0) warnings.push({ kind: "moved", from: abandonedUrls });
   if ((flags.givenCluster ?? cluster) !== cluster)

@@ -49,7 +49,7 @@ export class Repair {
    *
    * @returns False if that was known already.
    */
-  noteLoss(lost: EntryId): boolean {
+  recordLoss(lost: EntryId): boolean {
     if (this.#until !== undefined && isAtLeast(this.#until, lost)) return false;
     this.#until = lost;
     return true;

@@ -167,7 +167,7 @@ export class FollowerRole implements RoleBehaviour {
     // The commit index in a heartbeat never exceeds what this member has acknowledged in this term, before or after a
     // restart. If the log ends before it, the log has lost entries.
     const lost = { term, index: message.commit };
-    if (lost.index > log.lastIndex && repair.noteLoss(lost))
+    if (lost.index > log.lastIndex && repair.recordLoss(lost))
       this.#member.emit({ kind: "loss-noticed", lost });
     // After a restart, entries that were acknowledged before may be gone, with older ones in their place. So only
     // entries known to match since the start are committed.

@@ -52,7 +52,7 @@ export type Occurrence = (typeof OCCURRENCES | typeof WITNESS_OCCURRENCES)[numbe
 export class OccurrenceCount {
   readonly #counts = new Map<Occurrence, number>();
 
-  note(occurrence: Occurrence): void {
+  record(occurrence: Occurrence): void {
     this.#counts.set(occurrence, this.of(occurrence) + 1);
   }
 

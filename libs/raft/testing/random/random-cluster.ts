@@ -128,7 +128,7 @@ export class RandomCluster {
     this.#effects = [];
     const status = member.raft.status();
     this.#recordConfigurationChange(member.id, status);
-    if (member.isHeld && status.established) this.occurrences.note("held member leads");
+    if (member.isHeld && status.established) this.occurrences.record("held member leads");
     this.witness?.observe(member, status, effects);
     let messagesLeft = messagesMax;
     for (const effect of effects) {
@@ -141,7 +141,7 @@ export class RandomCluster {
     }
     const before = this.checker.committedIndex;
     this.checker.observed(member, status, effects, this.members);
-    if (this.checker.committedIndex > before) this.occurrences.note("commit");
+    if (this.checker.committedIndex > before) this.occurrences.record("commit");
     this.#failed ||= this.checker.breaches.length > 0;
   }
 
@@ -150,9 +150,9 @@ export class RandomCluster {
     const configuration = (): string => describeConfiguration(member.disk.configuration);
     const isInstall = member.snapshotWork.peek()?.kind === "install-snapshot";
     const before = isInstall ? configuration() : undefined;
-    if (isInstall && member.isHeld) this.occurrences.note("snapshot for a held member");
+    if (isInstall && member.isHeld) this.occurrences.record("snapshot for a held member");
     const worked = member.completeSnapshotWork(succeeds);
-    if (isInstall && configuration() !== before) this.occurrences.note("snapshot over a change");
+    if (isInstall && configuration() !== before) this.occurrences.record("snapshot over a change");
     return worked;
   }
 
@@ -242,11 +242,11 @@ export class RandomCluster {
     this.step(member, { kind: "leader-lost", leader: lost, term });
     if (this.#failed) return;
     if (role === "follower" && leader !== undefined && member.raft.status().leader === undefined)
-      this.occurrences.note("leader given up");
+      this.occurrences.record("leader given up");
     if (!randomChance(prng, 0.6)) return;
     this.step(member, { kind: "campaign", term });
     if (!this.#failed && member.raft.status().role === "pre-candidate")
-      this.occurrences.note("campaign at once");
+      this.occurrences.record("campaign at once");
   }
 
   #partition(): void {
@@ -275,11 +275,11 @@ export class RandomCluster {
     const before = this.#configurations.get(id);
     this.#configurations.set(id, configuration);
     if (before !== undefined && before !== configuration) {
-      if (role === "leader") this.occurrences.note(isJoint(configuration) ? "joint change" : "change");
+      if (role === "leader") this.occurrences.record(isJoint(configuration) ? "joint change" : "change");
       if (this.#wasLeader.has(id) && !configuration.incoming.includes(id))
-        this.occurrences.note("leader removed");
+        this.occurrences.record("leader removed");
       if (configuration.incoming.length === 1 && before.incoming.length === 2)
-        this.occurrences.note("shrunk to one");
+        this.occurrences.record("shrunk to one");
     }
     if (role === "leader") this.#wasLeader.add(id);
     else this.#wasLeader.delete(id);
@@ -289,34 +289,34 @@ export class RandomCluster {
     if (!member.running) return;
     const { occurrences } = this;
     const { repairUntil, stateIsWhole: isStateIntact } = member.raft.status();
-    if (member.isHeld) occurrences.note("change and cut, while a member is held");
-    if (repairUntil !== undefined) occurrences.note("change and cut, while a member is in repair");
-    if (!isStateIntact) occurrences.note("change and cut, while a member is damaged");
+    if (member.isHeld) occurrences.record("change and cut, while a member is held");
+    if (repairUntil !== undefined) occurrences.record("change and cut, while a member is in repair");
+    if (!isStateIntact) occurrences.record("change and cut, while a member is damaged");
     if ([...member.snapshotWork].some(({ kind }) => kind === "fetch-snapshot"))
-      occurrences.note("change and cut, while a member fetches a snapshot");
+      occurrences.record("change and cut, while a member fetches a snapshot");
   }
 
   #recordEffect(role: Role, effect: RaftEffect): void {
     const { occurrences } = this;
     switch (effect.kind) {
       case "leadership":
-        if (effect.role === "leader" && !effect.established) occurrences.note("election");
+        if (effect.role === "leader" && !effect.established) occurrences.record("election");
         return;
       case "persist":
-        if (effect.truncateFrom !== undefined) occurrences.note("truncation");
+        if (effect.truncateFrom !== undefined) occurrences.record("truncation");
         return;
       case "compact":
-        return occurrences.note("compaction");
+        return occurrences.record("compaction");
       case "install-snapshot":
-        return occurrences.note("snapshot");
+        return occurrences.record("snapshot");
       case "fetch":
-        return occurrences.note("fetch");
+        return occurrences.record("fetch");
       case "read-ready":
-        return occurrences.note(role === "leader" ? "read" : "forwarded read");
+        return occurrences.record(role === "leader" ? "read" : "forwarded read");
       case "proposal-refused":
-        return occurrences.note(effect.reason === "configuration-pending" ? "change refused" : "refusal");
+        return occurrences.record(effect.reason === "configuration-pending" ? "change refused" : "refusal");
       case "transfer-ended":
-        return occurrences.note(effect.outcome === "done" ? "transfer" : "transfer failed");
+        return occurrences.record(effect.outcome === "done" ? "transfer" : "transfer failed");
       default:
         return;
     }

@@ -40,7 +40,7 @@ export class RandomCrashes {
   }
 
   observe(member: SimulatedMember, effect: RaftEffect): void {
-    if (effect.kind === "repaired") this.#cluster.occurrences.note("repair");
+    if (effect.kind === "repaired") this.#cluster.occurrences.record("repair");
     if (effect.kind === "install-snapshot") this.#durablyApplied.set(member.id, effect.index);
   }
 
@@ -58,12 +58,12 @@ export class RandomCrashes {
     const { prng, mix, occurrences } = this.#cluster;
     if (randomChance(prng, mix.midTurn)) this.#lastTurn(member);
     if (this.#cluster.failed) return;
-    if (member.writes.size > 0) occurrences.note("loss at crash");
+    if (member.writes.size > 0) occurrences.record("loss at crash");
     const counts = {
       writes: randomInteger(prng, 0, member.writes.size),
       applies: randomInteger(prng, 0, member.applies.size),
     };
-    if (counts.writes > 0) occurrences.note("unreported write");
+    if (counts.writes > 0) occurrences.record("unreported write");
     member.reachDisk(counts);
     // The state machine's own writes are not synced either, so it restarts at any earlier applied index.
     const durable = Math.min(this.#durablyApplied.get(member.id) ?? 0, member.disk.applied);
@@ -71,10 +71,10 @@ export class RandomCrashes {
     const applied = isLost ? 0 : randomInteger(prng, durable, member.disk.applied);
     member.crash(applied as LogIndex);
     this.#durablyApplied.set(member.id, member.disk.applied);
-    if (this.#isStateCorrupt(member)) occurrences.note("damaged state");
+    if (this.#isStateCorrupt(member)) occurrences.record("damaged state");
     const { entries } = member.disk;
     if (entries.length === 0 || !this.#shouldCorrupt(member, lossChance ?? mix.rot)) return;
-    occurrences.note("lost entries");
+    occurrences.record("lost entries");
     member.disk.lose(randomInteger(prng, 1, Math.min(entries.length, 20)));
   }
 
@@ -95,7 +95,7 @@ export class RandomCrashes {
       return;
     if (member.running) member.crash();
     this.#retired.add(member.id);
-    this.#cluster.occurrences.note("member retired");
+    this.#cluster.occurrences.record("member retired");
   }
 
   isRetired({ id }: SimulatedMember): boolean {
@@ -134,7 +134,7 @@ export class RandomCrashes {
     const { prng, network, occurrences } = this.#cluster;
     const messagesMax = randomInteger(prng, 0, 2);
     const [message] = network.take().filter(({ to }) => to === member.id);
-    occurrences.note("crash between messages");
+    occurrences.record("crash between messages");
     if (message === undefined)
       return this.#cluster.guard(member, () => void member.completeWrite(), messagesMax);
     const { from, incarnation } = message;

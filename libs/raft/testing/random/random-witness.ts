@@ -35,7 +35,7 @@ export class RandomWitness {
     const { occurrences, checker } = this.cluster;
     const holders = peers.filter(({ match }) => match >= status.commit).map((peer) => peer.member);
     if (status.commit > checker.committedIndex && !isQuorum(configuration, [member.id, ...holders]))
-      occurrences.note(isJoint(configuration) ? "a half commits in a change" : "a half commits");
+      occurrences.record(isJoint(configuration) ? "a half commits in a change" : "a half commits");
     if (witness.isChangeFinished && configuration.incomingObject !== undefined)
       this.store.deleteBefore(configuration.incomingObject);
   }
@@ -44,7 +44,7 @@ export class RandomWitness {
     const { prng, members, occurrences } = this.cluster;
     if (randomChance(prng, this.#deletionChance)) {
       this.store.objects.clear();
-      return occurrences.note("objects deleted");
+      return occurrences.record("objects deleted");
     }
     if (randomChance(prng, 0.02))
       return this.cluster.step(member, { kind: "member-stops", member: randomPick(prng, members).id });
@@ -55,7 +55,7 @@ export class RandomWitness {
 
   renewIfDue(member: SimulatedMember): void {
     if (member.raft.status().witness?.isRenewalDue !== true) return;
-    this.cluster.occurrences.note("renewal");
+    this.cluster.occurrences.record("renewal");
     this.cluster.operator.renew(member, this.store.create());
   }
 
@@ -77,7 +77,7 @@ export class RandomWitness {
     if (!randomChance(prng, 0.1)) this.#inFlight.splice(index, 1);
     if (!randomChance(prng, this.#lossChance)) return this.#deliver({ member, message });
     if (message.kind === "witness-answered" && message.state.kind === "claimed")
-      occurrences.note("news of a claim lost");
+      occurrences.record("news of a claim lost");
     this.#deliver({
       member,
       message: { kind: "witness-answered", object: message.object, state: { kind: "unknown" } },
@@ -89,7 +89,7 @@ export class RandomWitness {
       return member.running ? this.cluster.step(member, message) : undefined;
     const winner = this.store.claims.get(message.object);
     if (winner !== undefined && message.claim?.some((id) => !winner.includes(id)) === true)
-      this.cluster.occurrences.note("claim refused");
+      this.cluster.occurrences.record("claim refused");
     this.#inFlight.push({ member, message: this.store.respond(message) });
   }
 }

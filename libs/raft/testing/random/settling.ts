@@ -47,7 +47,7 @@ export function settle(cluster: SettlingCluster): void {
     if (cluster.failed) return;
     if (leader === undefined)
       return cluster.checker.breach("liveness", `no decision without ${namesOf(stopped)}`);
-    cluster.occurrences.note("decided without a minority");
+    cluster.occurrences.record("decided without a minority");
   }
   const leader = runUntilCommit(cluster, cluster.members);
   if (cluster.failed) return;
@@ -90,7 +90,7 @@ function expectEitherHalfDecides(
   const half = [...voters];
   while (2 * half.length > incoming.length) half.splice(randomInteger(prng, 0, half.length - 1), 1);
   if (cluster.failed) return;
-  if (runUntilCommit(cluster, half) !== undefined) cluster.occurrences.note("decided without a half");
+  if (runUntilCommit(cluster, half) !== undefined) cluster.occurrences.record("decided without a half");
   else if (!cluster.failed) checker.breach("liveness", `no decision by the half ${namesOf(half)}`);
 }
 
@@ -104,7 +104,7 @@ function expectBlockedClusterDecides(cluster: SettlingCluster, leader: Simulated
   drain(cluster, members);
   for (const member of members) member.crash();
   if (cluster.failed) return;
-  if (runUntilCommit(cluster, members) !== undefined) cluster.occurrences.note("decided while all are held");
+  if (runUntilCommit(cluster, members) !== undefined) cluster.occurrences.record("decided while all are held");
   else if (!cluster.failed) cluster.checker.breach("liveness", "no decision while all members are held");
 }
 

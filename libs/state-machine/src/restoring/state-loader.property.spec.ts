@@ -83,7 +83,7 @@ describe("a state that is loaded from an etcd store", () => {
           const loader = new StateLoader({ layout: layoutOf(format, 1) }, { store });
           const events = [...readEvents(source.view, 0 as Revision)];
           const kept = keptByEtcd(events, compactRevision, done);
-          loader.load(kept, { compactRevision, hasGaps: false, note: "" });
+          loader.load(kept, { compactRevision, hasGaps: false, progress: "" });
           loader.finish(restOf(source.machine)).seal(0);
           const machine = new StateMachine({ layout: layoutOf(4, 1) }, { view: store });
           const write = (fill: (batch: ReturnType<typeof store.batch>) => unknown): void => {
@@ -200,8 +200,8 @@ function loadRound(
 ): void {
   const { revision, compactRevision } = source.machine.position;
   const kept = keptByEtcd([...readEvents(source.view, 0 as Revision)], compactRevision, done);
-  const changes = kept.filter(({ main }) => main > (loader.note ?? 0));
-  loader.load(changes, { compactRevision, hasGaps: true, note: revision });
+  const changes = kept.filter(({ main }) => main > (loader.progress ?? 0));
+  loader.load(changes, { compactRevision, hasGaps: true, progress: revision });
   if (!isWhole) return;
   const rows = new Set(kept.map(({ main, kv }) => `${main} ${binaryString(kv.key)}`));
   const versions = [...loader.versionsIn(EMPTY_BYTES, undefined)];

@@ -69,7 +69,7 @@ export interface LoadOptions<Progress> {
   readonly compactRevision: Revision;
   /** A compaction of etcd may have taken away changes of keys that are loaded already. */
   readonly hasGaps: boolean;
-  readonly note: Progress;
+  readonly progress: Progress;
 }
 
 /** The key of a JSON row of `meta` with the loader's state. It is also the prefix of all other rows that exist only during the loading. */
@@ -112,7 +112,7 @@ export class StateLoader<Progress> {
   }
 
   /** The caller's last stored progress; `undefined` if nothing was loaded, or the loading has finished. */
-  get note(): Progress | undefined {
+  get progress(): Progress | undefined {
     return this.#progress;
   }
 
@@ -122,7 +122,7 @@ export class StateLoader<Progress> {
   }
 
   /** Loads the next changes of etcd's history: whole revisions, in order. */
-  load(etcdChanges: readonly LoadedChange[], { compactRevision, hasGaps, note: progress }: LoadOptions<Progress>): void {
+  load(etcdChanges: readonly LoadedChange[], { compactRevision, hasGaps, progress }: LoadOptions<Progress>): void {
     const changes = hasGaps ? this.#closeGaps(etcdChanges) : etcdChanges;
     const batch = this.#store.batch();
     const session = new LoadingSession(

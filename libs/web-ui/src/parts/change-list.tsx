@@ -42,7 +42,7 @@ function StartRevisionSearch({ prefix, agoMs }: { readonly prefix: string; reado
 }
 
 /** Tells the user which changes a list may be missing. */
-export function ListNotes({ items, compactRevision }: ChangeList<unknown>): VNode {
+export function ChangeListNotices({ items, compactRevision }: ChangeList<unknown>): VNode {
   return (
     <>
       {items.length === CHANGES_MAX && <p class="quiet">These are the newest {CHANGES_MAX}.</p>}

@@ -12,7 +12,7 @@ import { useMemo } from "preact/hooks";
 import { changeList, type KeyEvent } from "../gateway/watches";
 import { useLive } from "../loading";
 import { IfReadable } from "../parts/access";
-import { FromRevision, ListNotes } from "../parts/change-list";
+import { FromRevision, ChangeListNotices } from "../parts/change-list";
 import { Command } from "../parts/command";
 import { Choice, Field, submitted, Toggle } from "../parts/controls";
 import { Card } from "../parts/layout";
@@ -124,7 +124,7 @@ function Changes({
     <Loaded live={live} to="follow this namespace">
       {(list) => (
         <>
-          <ListNotes {...list} />
+          <ChangeListNotices {...list} />
           {/** A watch over HTTP can't report that it has caught up. Only a later change shows that. */}
           {list.next <= list.firstRevision && (
             <p class="notice">

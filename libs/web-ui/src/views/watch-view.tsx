@@ -3,7 +3,7 @@ import type { VNode } from "preact";
 import { changeList, type KeyEvent } from "../gateway/watches";
 import { useLive } from "../loading";
 import { IfReadable } from "../parts/access";
-import { FromRevision, ListNotes } from "../parts/change-list";
+import { FromRevision, ChangeListNotices } from "../parts/change-list";
 import { Field, submitted } from "../parts/controls";
 import { Card, Table } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
@@ -74,7 +74,7 @@ function Changes({
             ])}
             empty={empty}
           />
-          <ListNotes {...list} />
+          <ChangeListNotices {...list} />
         </>
       )}
     </Loaded>

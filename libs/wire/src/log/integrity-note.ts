@@ -18,7 +18,7 @@ export interface Corruption {
  * Messages between members about corrupt data. They travel together with Raft messages, but the Raft core doesn't see
  * them.
  */
-export interface IntegrityNote {
+export interface IntegrityMessage {
   readonly effects?: EffectDigest;
   /** Asks for the digest at this index. */
   readonly effectsWanted?: number;
@@ -35,7 +35,7 @@ type WireIntegrityFields = Pick<
   "effects" | "effectsWanted" | "receiverDamaged" | "senderDamaged" | "applyReport"
 >;
 
-export function encodeIntegrityNote(message: IntegrityNote): WireIntegrityFields {
+export function encodeIntegrityMessage(message: IntegrityMessage): WireIntegrityFields {
   const { effects, effectsWanted, receiverCorrupt, senderCorrupt, applyReport } = message;
   return {
     effects: effects ?? null,
@@ -47,7 +47,7 @@ export function encodeIntegrityNote(message: IntegrityNote): WireIntegrityFields
 }
 
 /** Reads the integrity message from a Raft envelope. Returns `undefined` if it has none. */
-export function decodeIntegrityNote(wire: WireIntegrityFields): IntegrityNote | undefined {
+export function decodeIntegrityMessage(wire: WireIntegrityFields): IntegrityMessage | undefined {
   const { effects, receiverDamaged: receiverCorrupt, senderDamaged: senderCorrupt, applyReport } = wire;
   const effectsWanted = counterOf(wire.effectsWanted, "index");
   if (!effects && effectsWanted === 0 && !receiverCorrupt && !senderCorrupt && !applyReport) return undefined;

@@ -20,13 +20,13 @@ export type NodeQuestion =
   /** The response is an {@link ExpiredLeaseList} of the leases that expired after this log entry. */
   | { readonly kind: "expired-leases"; readonly after: number }
   /** Delivers a status report. The member keeps it, and responds with its own status. */
-  | { readonly kind: "leave-note"; readonly note: Note };
+  | { readonly kind: "leave-note"; readonly note: StatusReport };
 
-export interface StatusWithNotes extends NodeStatus {
-  readonly notes: readonly AgedNote[];
+export interface StatusWithReports extends NodeStatus {
+  readonly notes: readonly StatusReportWithAge[];
 }
 
-export interface StatusWithMetrics extends StatusWithNotes {
+export interface StatusWithMetrics extends StatusWithReports {
   /** The member's metrics, in Prometheus's text format. */
   readonly metrics: string;
 }
@@ -41,14 +41,14 @@ export interface StatusWithBackups extends NodeStatus {
   readonly backups: string | undefined;
 }
 
-/** A status report: what a gateway, fan-out or backup agent reports about itself to a member. See `Note` in node.proto. */
-export interface Note {
+/** A status report: what a gateway, fan-out or backup agent reports about itself to a member. See `StatusReport` in node.proto. */
+export interface StatusReport {
   readonly sender: string;
   readonly kind: string;
   readonly json: string;
 }
 
-export interface AgedNote extends Note {
+export interface StatusReportWithAge extends StatusReport {
   readonly ageMs: number;
 }
 
@@ -112,7 +112,7 @@ export function decodeNodeQuestion(bytes: Uint8Array): NodeQuestion {
 
 /** The fields that the response to a query adds to the status. */
 export interface NodeQueryResult {
-  readonly notes?: readonly AgedNote[];
+  readonly notes?: readonly StatusReportWithAge[];
   readonly metrics?: string;
   readonly timeline?: string | undefined;
   readonly backups?: string | undefined;
@@ -164,7 +164,7 @@ export function decodeExpiredLeases(bytes: Uint8Array): ExpiredLeaseList | undef
   return message.expiredLeases.length > 0 ? expiredLeasesFromWire(message) : undefined;
 }
 
-function statusReportFromWire({ sender, kind, json, ageMs }: quorate.internal.v1.Note.$Properties): AgedNote {
+function statusReportFromWire({ sender, kind, json, ageMs }: quorate.internal.v1.Note.$Properties): StatusReportWithAge {
   return { sender: sender ?? "", kind: kind ?? "", json: json ?? "", ageMs: ageMs ?? 0 };
 }
 

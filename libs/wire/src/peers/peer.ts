@@ -22,7 +22,7 @@ import type {
   MemberId,
   Message,
 } from "@quorate/raft";
-import { decodeIntegrityNote, encodeIntegrityNote, type IntegrityNote } from "../log/integrity-note";
+import { decodeIntegrityMessage, encodeIntegrityMessage, type IntegrityMessage } from "../log/integrity-note";
 import { termOf } from "../raft-numbers";
 
 type Wire = quorate.raft.v1.PeerMessage.$Properties;
@@ -50,7 +50,7 @@ export interface PeerEnvelope {
   readonly clusterVersionMax?: number | undefined;
   /** True if the envelope's format is unknown here. Its messages can't be read. */
   readonly unreadable?: boolean | undefined;
-  readonly integrity?: IntegrityNote | undefined;
+  readonly integrity?: IntegrityMessage | undefined;
   /** Set if the sender has dropped an envelope of the receiver, because it knows this other start of the receiver. */
   readonly knownStart?: Pick<PeerEnvelope, "incarnation" | "bootNonce"> | undefined;
 }
@@ -89,7 +89,7 @@ function writePeerEnvelope(envelope: PeerEnvelope): RecycledWriter {
     writer,
   );
   // Concatenated protobuf messages merge.
-  if (envelope.integrity !== undefined) type.encode(encodeIntegrityNote(envelope.integrity), writer);
+  if (envelope.integrity !== undefined) type.encode(encodeIntegrityMessage(envelope.integrity), writer);
   return writer;
 }
 
@@ -113,7 +113,7 @@ export function decodePeerEnvelope(bytes: Uint8Array): PeerEnvelope {
     clusterVersion: wire.clusterVersion || undefined,
     clusterVersionMax: wire.clusterVersionMax || undefined,
     unreadable: !isReadable || undefined,
-    integrity: decodeIntegrityNote(wire),
+    integrity: decodeIntegrityMessage(wire),
     mark: wire.mark || undefined,
     knownStart: wire.knownStart
       ? { incarnation: wire.knownStart.incarnation ?? 0, bootNonce: wire.knownStart.bootNonce ?? 0 }

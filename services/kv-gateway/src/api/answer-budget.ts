@@ -77,7 +77,7 @@ export class ResponseBudget {
    *
    * @returns True if it is so large that it needs a reservation.
    */
-  noteArrival(bytes: number): boolean {
+  recordArrival(bytes: number): boolean {
     this.memory.took(bytes);
     return bytes > (this.memory.isShort ? UNCOUNTED_BYTES_MAX_UNDER_PRESSURE : UNCOUNTED_BYTES_MAX);
   }

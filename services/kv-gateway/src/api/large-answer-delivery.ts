@@ -51,7 +51,7 @@ export class LargeResponseDelivery {
   deliver(borrowedHeader: Uint8Array, parts: PartFetcher, context: CallContext, done: ResponseCallback): void {
     const header = new Uint8Array(borrowedHeader);
     // Streamed parts become garbage, which must be collected as fast as they come.
-    parts.counters.push((bytes) => void this.budget.noteArrival(bytes));
+    parts.counters.push((bytes) => void this.budget.recordArrival(bytes));
     const flow = shareOf(context);
     if (context.takesParts === true)
       return this.claimPassing(flow, parts.isOfWrite, (slot) =>

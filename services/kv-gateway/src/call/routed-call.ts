@@ -178,7 +178,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
   }
 
   /** Records the values that the member has reported as written again, even if the caller has disconnected. */
-  noteRewrittenValues(values: readonly KeptValue[]): void {
+  recordRewrittenValues(values: readonly KeptValue[]): void {
     for (const { bytes } of values) this.rewrittenBytes += bytes;
     if (this.rewrittenBytes > 0) this.#listener?.valuesRewritten?.(this, values);
   }

@@ -1,7 +1,7 @@
 import { registerProcessMetrics } from "@quorate/http-server";
 import { watcherCountOf } from "@quorate/inspection";
 import { QUORATE_VERSION, registerMemberMetrics, type MetricRegistry, type Sample } from "@quorate/telemetry";
-import type { AgedNote, NodeStatus, StatusWithMetrics, StatusWithNotes } from "@quorate/wire";
+import type { StatusReportWithAge, NodeStatus, StatusWithMetrics, StatusWithReports } from "@quorate/wire";
 import { natsWatchersIn } from "../api/inspection/note-contents";
 import type { MemberId } from "../routing/leader-view";
 import type { Gateway } from "../gateway";
@@ -24,7 +24,7 @@ export class GatewayMetrics {
   /** Whether the known leader responded at the last {@link collect}. Without requests a gateway doesn't notice that it is gone. */
   #hasLeader = false;
   /** The status reports from that member and the leader. Fan-outs send theirs to the member that they follow, usually the leader. */
-  #statusReports: readonly AgedNote[] = [];
+  #statusReports: readonly StatusReportWithAge[] = [];
 
   constructor(
     private readonly options: GatewayMetricsOptions,
@@ -53,7 +53,7 @@ export class GatewayMetrics {
     const finish = (
       status: StatusWithMetrics | undefined,
       hasLeader: boolean,
-      leaderStatus?: StatusWithNotes,
+      leaderStatus?: StatusWithReports,
     ): void => {
       this.#status = status;
       this.#statusReports = [...(status?.notes ?? []), ...(leaderStatus?.notes ?? [])];
@@ -65,7 +65,7 @@ export class GatewayMetrics {
     this.gateway.queries.metrics(member, statusTimeoutMs, (status) => {
       if (leader === undefined || leader === member)
         return finish(status, leader === member && status !== undefined);
-      this.gateway.queries.notes(leader, statusTimeoutMs, (leaderStatus) => finish(status, leaderStatus !== undefined, leaderStatus));
+      this.gateway.queries.statusReports(leader, statusTimeoutMs, (leaderStatus) => finish(status, leaderStatus !== undefined, leaderStatus));
     });
   }
 

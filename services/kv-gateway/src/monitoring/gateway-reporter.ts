@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { type Clock, type Timer, everyBeat } from "@quorate/base";
-import type { NoteContents } from "@quorate/inspection";
+import type { StatusReports } from "@quorate/inspection";
 import { contained } from "@quorate/telemetry";
-import type { Note } from "@quorate/wire";
+import type { StatusReport } from "@quorate/wire";
 import type { Gateway } from "../gateway";
 import type { MemberId } from "../routing/leader-view";
 import type { Certificates } from "./certificates";
@@ -12,7 +12,7 @@ export interface GatewayReporterOptions {
   /** Distinguishes gateways with the same name. */
   readonly id: string;
   /** Gives the member in this process a function that builds the status report on demand. Default: the report is sent every second. */
-  readonly offerNote?: ((provider: (() => Note) | undefined) => void) | undefined;
+  readonly setStatusReportSource?: ((provider: (() => StatusReport) | undefined) => void) | undefined;
 }
 
 const INTERVAL_MS = 1000;
@@ -32,20 +32,20 @@ export class GatewayReporter {
     private readonly gateway: Pick<Gateway, "activity" | "watch" | "queries" | "directory">,
     private readonly certificates: Certificates,
     private readonly facts: () => Pick<
-      NoteContents["gateway"],
+      StatusReports["gateway"],
       "security" | "process" | "clientUrls" | "ownBrokerUrls" | "queueGroupClients"
     >,
     private readonly clock: Clock,
   ) {
     const report = (): void => contained("metrics", () => this.#report());
     this.#timer = everyBeat(clock, INTERVAL_MS, report);
-    options.offerNote?.(() => this.#buildReport());
+    options.setStatusReportSource?.(() => this.#buildReport());
     report();
   }
 
   close(): void {
     this.#timer.cancel();
-    this.options.offerNote?.(undefined);
+    this.options.setStatusReportSource?.(undefined);
   }
 
   #reportRefusals(member: MemberId): void {
@@ -56,7 +56,7 @@ export class GatewayReporter {
     });
   }
 
-  #buildReport(): Note {
+  #buildReport(): StatusReport {
     const { name, id } = this.options;
     const json = JSON.stringify({
       name,
@@ -65,12 +65,12 @@ export class GatewayReporter {
       certificates: this.certificates.expiries,
       ...this.facts(),
       activity: this.gateway.activity.report(),
-    } satisfies NoteContents["gateway"]);
+    } satisfies StatusReports["gateway"]);
     return { sender: id, kind: "gateway", json };
   }
 
   #report(): void {
-    const { offerNote: setStatusReportSource } = this.options;
+    const { setStatusReportSource } = this.options;
     const { homeMember } = this.gateway.directory;
     this.certificates.readIfDue();
     const members = [...(homeMember === undefined ? [] : [homeMember]), ...this.gateway.directory.all];
@@ -81,7 +81,7 @@ export class GatewayReporter {
     const report = this.#buildReport();
     const at = this.clock.now();
     if (report.json === this.#lastStored?.json && at - this.#lastStored.at < REPEAT_MS) return;
-    this.gateway.queries.leaveNote(member, report, INTERVAL_MS, (isStored) => {
+    this.gateway.queries.sendStatusReport(member, report, INTERVAL_MS, (isStored) => {
       if (isStored) this.#lastStored = { json: report.json, at };
       else this.#failures += 1;
     });

@@ -26,7 +26,7 @@ export interface RunningInspection extends Disposable {
   readonly namedMetrics: MetricRegistry;
 }
 
-export interface InspectionDependencies extends Pick<GatewayReporterOptions, "offerNote"> {
+export interface InspectionDependencies extends Pick<GatewayReporterOptions, "setStatusReportSource"> {
   readonly gateway: Gateway;
   readonly registry: MetricRegistry;
   readonly queueGroupClients: QueueGroupClients;
@@ -63,7 +63,7 @@ export async function startInspection(
           options.advertiseClientUrls,
         ].join();
   const reporter = new GatewayReporter(
-    { name: options.name, id, offerNote: dependencies.offerNote },
+    { name: options.name, id, setStatusReportSource: dependencies.setStatusReportSource },
     gateway,
     certificates,
     () => ({

@@ -12,18 +12,18 @@ describe("NewestRevision", () => {
   it("has the highest revision of all responses", () => {
     const newest = new NewestRevision();
     expect(newest.revision).toBe(0);
-    newest.noteAll([respond(5), respond(6), { ok: false }]);
+    newest.recordBatch([respond(5), respond(6), { ok: false }]);
     expect(newest.revision).toBe(6);
-    newest.noteAll([respond(4)]);
-    newest.noteAll([{ ok: false }]);
-    newest.noteAll([{ ok: true, bytes: new Uint8Array(0) }]);
+    newest.recordBatch([respond(4)]);
+    newest.recordBatch([{ ok: false }]);
+    newest.recordBatch([{ ok: true, bytes: new Uint8Array(0) }]);
     expect(newest.revision).toBe(6);
   });
 
   it("has the compact revision", () => {
     const newest = new NewestRevision();
     for (const revision of [7, 5])
-      newest.noteCompaction(etcdserverpb.CompactionRequest.encode({ revision }).finish());
+      newest.recordCompaction(etcdserverpb.CompactionRequest.encode({ revision }).finish());
     expect(newest.compactRevision).toBe(7);
   });
 });

@@ -27,19 +27,19 @@ export class NewestRevision implements SeenRevision {
    *
    * @param request An encoded CompactionRequest that was carried out.
    */
-  noteCompaction(request: Uint8Array): void {
+  recordCompaction(request: Uint8Array): void {
     const { revision } = decodeCompactRequest(request);
     if (revision > this.#compactRevision) this.#compactRevision = revision;
   }
 
   /** Records a revision that a client is about to get, or with `isHidden` one that only the gateway sees. */
-  note(revision: number, isHidden = false): void {
+  record(revision: number, isHidden = false): void {
     if (!isHidden && revision > this.#clientVisibleRevision) this.#clientVisibleRevision = revision as Revision;
     if (revision > this.#revision) this.#revision = revision as Revision;
   }
 
   /** Records the highest revision of the responses to one batch. */
-  noteAll(
+  recordBatch(
     results: readonly ({ readonly ok: true; readonly bytes: Uint8Array } | { readonly ok: false })[],
     areHidden = false,
   ): void {
@@ -47,7 +47,7 @@ export class NewestRevision implements SeenRevision {
     for (let index = results.length - 1; index >= 0; index -= 1) {
       const result = results[index]!;
       const revision = result.ok ? headerRevisionOf(result.bytes) : 0;
-      if (revision > 0) return this.note(revision, areHidden);
+      if (revision > 0) return this.record(revision, areHidden);
     }
   }
 }

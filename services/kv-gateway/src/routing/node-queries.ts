@@ -16,13 +16,13 @@ import {
   type ExpiredLeaseList,
   type NodeResponse,
   type NodeStatus,
-  type Note,
+  type StatusReport,
   type RawMaintenanceQuery,
   type ReadRequest,
   type Subjects,
   type NodeQuestion,
   type StatusWithMetrics,
-  type StatusWithNotes,
+  type StatusWithReports,
   type StatusWithTimeline,
   type SiteOrder,
 } from "@quorate/wire";
@@ -53,7 +53,7 @@ export class NodeQueries {
     this.#query(member, { kind: "metrics" }, decodeStatusWithMetrics, timeoutMs, done);
   }
 
-  notes(member: MemberId, timeoutMs: number, done: (status: StatusWithNotes | undefined) => void): void {
+  statusReports(member: MemberId, timeoutMs: number, done: (status: StatusWithReports | undefined) => void): void {
     this.#query(member, { kind: "notes" }, decodeStatusWithMetrics, timeoutMs, done);
   }
 
@@ -72,7 +72,7 @@ export class NodeQueries {
     );
   }
 
-  leaveNote(member: MemberId, report: Note, timeoutMs: number, done: (isStored: boolean) => void): void {
+  sendStatusReport(member: MemberId, report: StatusReport, timeoutMs: number, done: (isStored: boolean) => void): void {
     this.#query(member, { kind: "leave-note", note: report }, decodeNodeStatus, timeoutMs, (status) =>
       done(status !== undefined),
     );

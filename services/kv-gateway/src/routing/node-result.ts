@@ -27,7 +27,7 @@ export function settleFromResult(
   { transport, subjects, clock }: BatchDependencies,
   isImmutable = false,
 ): void {
-  if (result.cost !== undefined) call.noteRewrittenValues(result.cost.keptValues);
+  if (result.cost !== undefined) call.recordRewrittenValues(result.cost.keptValues);
   if (result.ok && result.large !== undefined)
     call.succeedInParts(
       result.bytes,

@@ -278,12 +278,12 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.#lastCompletedSentAt = Math.max(this.#lastCompletedSentAt, batch.sentAt);
     this.#markEarlierWrites(batch);
     this.learn(batch, response.results);
-    this.dependencies.newest.noteAll(response.results);
+    this.dependencies.newest.recordBatch(response.results);
     // If the rest of a large response is lost, the write took effect, but the caller can't know that.
     const source = { member: batch.leader.member, lost: unknownOutcome("timeout-connection-lost") };
     response.results.forEach((result, index) => {
       const call = batch.calls[index]!;
-      if (call.kind === "compact" && result.ok) this.dependencies.newest.noteCompaction(call.bytes);
+      if (call.kind === "compact" && result.ok) this.dependencies.newest.recordCompaction(call.bytes);
       settleFromResult(call, result, source, this.dependencies);
     });
   }

@@ -193,7 +193,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
       const isImmutable = result.kind === "answer" && result.isLasting === true;
       if (result.kind === "answer" && batch.calls.length > 1) keepMemory(result.payload);
       const areRevisionsHidden = batch.calls.every((call) => call.isUnseen);
-      this.dependencies.newest.noteAll(response.results, areRevisionsHidden);
+      this.dependencies.newest.recordBatch(response.results, areRevisionsHidden);
       const source = { member, lost: definite("timeout-connection-lost") };
       response.results.forEach((outcome, index) =>
         settleFromResult(batch.calls[index]!, outcome, source, this.dependencies, isImmutable),
@@ -224,7 +224,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
       if (!result.ok || result.next === undefined) completeCalls += 1;
       if (result.ok) bytes += result.bytes.length;
     }
-    this.#batchSize.note(results.length, completeCalls, bytes);
+    this.#batchSize.record(results.length, completeCalls, bytes);
   }
 
   #attemptLater(batch: Batch<C>): void {
@@ -266,7 +266,7 @@ export class AdaptiveBatchSize {
    * @param completeCalls The number of calls that got their complete response.
    * @param bytes The size of the response.
    */
-  note(calls: number, completeCalls: number, bytes: number): void {
+  record(calls: number, completeCalls: number, bytes: number): void {
     if (completeCalls < calls) this.#callsMax = Math.max(1, completeCalls);
     else if (bytes > RESPONSE_BYTES_LIMIT) this.#callsMax = Math.max(1, Math.floor((calls * RESPONSE_BYTES_LIMIT) / bytes));
     else if (bytes < RESPONSE_BYTES_LIMIT / 2) this.#callsMax = Math.min(this.limit, this.#callsMax * 2);

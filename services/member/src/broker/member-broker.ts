@@ -129,7 +129,7 @@ export async function startMemberBroker(
       process.exit(EXIT.brokerUnavailable);
     },
   });
-  broker.noteLock(isLocked);
+  broker.setRoutesLocked(isLocked);
   broker.start();
   const reload = (): Promise<void> => natsProxy?.betweenLogins(() => broker.reload()) ?? broker.reload();
   let lastRewrite = Promise.resolve();
@@ -166,10 +166,10 @@ export async function startMemberBroker(
     setAlone: (isAlone) => {
       if (!locksWhileAlone || isLocked === isAlone) return;
       isLocked = isAlone;
-      broker.noteLock(isLocked);
+      broker.setRoutesLocked(isLocked);
       reconfigure(isAlone ? withLockedRoutes : withOpenRoutes).catch((error: unknown) => {
         isLocked = !isAlone; // the next call tries again
-        broker.noteLock(isLocked);
+        broker.setRoutesLocked(isLocked);
         logger.warn(`cannot ${isAlone ? "lock" : "open"} the peer URL`, { error });
       });
     },

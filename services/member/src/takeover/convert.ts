@@ -166,7 +166,7 @@ export class Conversion implements AsyncDisposable {
     try {
       const { copy } = await this.#openCopy(nodeDir, undefined);
       // A state without stored progress may have entries that etcd never commits.
-      if (copy.loader.note !== undefined) {
+      if (copy.loader.progress !== undefined) {
         logger.info("going on from the data that an earlier start has converted", {
           revision: copy.progress.revision,
         });

@@ -78,7 +78,7 @@ export class HistoryCopy {
     readonly pace: Pace,
   ) {
     this.loader = new StateLoader({}, { store });
-    this.#progress = this.loader.note ?? NOTHING_COPIED;
+    this.#progress = this.loader.progress ?? NOTHING_COPIED;
   }
 
   get progress(): CopyProgress {
@@ -143,7 +143,7 @@ export class HistoryCopy {
     const options = {
       compactRevision: compactRevision as Revision,
       hasGaps: gapBefore > 0,
-      note: this.#progress,
+      progress: this.#progress,
     };
     this.loader.load(changes, options);
     return { bytes, share };

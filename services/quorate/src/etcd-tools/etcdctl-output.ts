@@ -7,7 +7,7 @@ import {
   areRaftNodes,
   initialCluster,
   MEMBER_HEAD,
-  majorityNote,
+  quorumWarning,
   memberRow,
   type NamedAddition,
   renderAddition,
@@ -117,7 +117,7 @@ export function renderEtcdctlAddition(name: string, added: NamedAddition, format
   const isThroughBroker = added.cluster !== undefined;
   if (format !== "simple" || isThroughBroker || areRaftNodes(added.members))
     return renderAddition(name, added, format);
-  process.stderr.write(textLines(majorityNote(name, added.members)));
+  process.stderr.write(textLines(quorumWarning(name, added.members)));
   const variables = {
     ETCD_NAME: name,
     ETCD_INITIAL_CLUSTER: initialCluster(name, added),

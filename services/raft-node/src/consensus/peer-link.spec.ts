@@ -3,7 +3,7 @@ import { parseClusterName } from "@quorate/protocol";
 import type { Entry, LogIndex, MemberId, Message, Term } from "@quorate/raft";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import { SILENT_LOGGER } from "@quorate/telemetry";
-import { encodePeerEnvelope, Subjects, type IntegrityNote, type PeerEnvelope } from "@quorate/wire";
+import { encodePeerEnvelope, Subjects, type IntegrityMessage, type PeerEnvelope } from "@quorate/wire";
 import { PeerLink } from "./peer-link";
 import type { RaftMessage } from "../messages/raft-messages";
 
@@ -23,12 +23,12 @@ function build() {
     const rolledBackBy: MemberId[] = [];
     const said: [MemberId, readonly Message[]][] = [];
     const outdatedBy: [MemberId, number][] = [];
-    const notes: IntegrityNote[] = [];
+    const notes: IntegrityMessage[] = [];
     const warnings: unknown[] = [];
-    const state: { note: IntegrityNote } = { note: {} };
+    const state: { note: IntegrityMessage } = { note: {} };
     const integrity = {
-      note: () => state.note,
-      heard: (_from: MemberId, _incarnation: number, note: IntegrityNote) => void notes.push(note),
+      currentReport: () => state.note,
+      heard: (_from: MemberId, _incarnation: number, note: IntegrityMessage) => void notes.push(note),
     };
     const peer = new PeerLink(
       {
@@ -166,7 +166,7 @@ describe("PeerLink", () => {
     const response: Message = { kind: "heartbeat-response", term: 2 as Term, round: 1, needsSnapshot: false };
     a.peer.send([{ to: B, message: response }]);
     a.peer.send([{ to: B, message: HEARTBEAT }]);
-    a.peer.note(B, { effectsWanted: 5 });
+    a.peer.sendIntegrityReport(B, { effectsWanted: 5 });
     time.advance(10);
     expect(b.notes).toEqual([{ effects: { index: 7, hash: 70 } }, { effectsWanted: 5 }]);
   });

@@ -7,7 +7,7 @@ import type { InboundMessage, Subscription, Transport } from "@quorate/transport
 import {
   decodePeerEnvelope,
   lendPeerEnvelope,
-  type IntegrityNote,
+  type IntegrityMessage,
   type PeerEnvelope,
   type Subjects,
 } from "@quorate/wire";
@@ -46,8 +46,8 @@ export interface PeerLinkDependencies {
   /** Exchanges integrity reports, such as effect hashes. They travel with Raft's messages, but Raft does not see them. */
   readonly integrity: {
     /** Returns the report to send with a heartbeat response. */
-    note(): IntegrityNote;
-    heard(from: MemberId, incarnation: number, report: IntegrityNote): void;
+    currentReport(): IntegrityMessage;
+    heard(from: MemberId, incarnation: number, report: IntegrityMessage): void;
   };
 }
 
@@ -140,7 +140,7 @@ export class PeerLink {
     );
   }
 
-  note(to: MemberId, integrity: IntegrityNote): void {
+  sendIntegrityReport(to: MemberId, integrity: IntegrityMessage): void {
     this.#publish(to, [], integrity);
   }
 
@@ -149,7 +149,7 @@ export class PeerLink {
       for (const part of split(messages, this.options.publishBytesMax)) {
         // With each heartbeat response the leader learns the effect hash of a follower's state.
         const hasHeartbeatResponse = part.some(({ kind }) => kind === "heartbeat-response");
-        if (!this.#publish(to, part, hasHeartbeatResponse ? this.dependencies.integrity.note() : undefined))
+        if (!this.#publish(to, part, hasHeartbeatResponse ? this.dependencies.integrity.currentReport() : undefined))
           this.dependencies.raft.tell({ kind: "unreachable", member: to });
       }
     }
@@ -164,7 +164,7 @@ export class PeerLink {
     return subject;
   }
 
-  #publish(to: MemberId, messages: readonly Message[], integrity?: IntegrityNote, receiverStatus?: ReceiverStatus): boolean {
+  #publish(to: MemberId, messages: readonly Message[], integrity?: IntegrityMessage, receiverStatus?: ReceiverStatus): boolean {
     const headers = this.dependencies.traces?.headersFor(messages);
     const envelope = this.#encodeEnvelope(to, messages, integrity, receiverStatus);
     const isSent = this.dependencies.transport.publish(this.#subjectTo(to), envelope, headers && { headers });
@@ -181,7 +181,7 @@ export class PeerLink {
   #encodeEnvelope(
     to: MemberId,
     messages: readonly Message[],
-    integrity?: IntegrityNote,
+    integrity?: IntegrityMessage,
     receiverStatus?: ReceiverStatus,
   ): Uint8Array {
     const { clusterId, mark, memberId, incarnation, bootNonce, clusterVersionMax } = this.options;

@@ -175,7 +175,7 @@ export class Healer {
 
   tick(): void {
     const { raft } = this.dependencies.view();
-    this.#stalls.note(raft, this.dependencies.clock.now());
+    this.#stalls.recordProgress(raft, this.dependencies.clock.now());
     this.#announcePlacement(raft);
     const status = this.#statusIfLeader();
     if (status === undefined || this.#isSurveying) return;
@@ -324,7 +324,7 @@ export class Healer {
     const status = this.#statusIfLeader();
     if (status?.term !== term) return;
     const observations = members.map((id, index) => this.#observe(id, reports[index], !inactive.includes(id), status));
-    this.#health.note({ sightings: observations, beganAt, endedAt: clock.now(), applied });
+    this.#health.recordSurvey({ sightings: observations, beganAt, endedAt: clock.now(), applied });
     if (!this.#isProposing && membership === this.#membership) this.#decide();
     if (!this.#isProposing) this.#transferLeadershipIfDue(status);
   }

@@ -28,7 +28,7 @@ function after(...rounds: readonly Round[]) {
       { ...WELL, member: WITNESS, report: { ...REPORT, answering: responding } },
       { ...WELL, member: WATCHED, ...watched },
     ];
-    record.note({ sightings, beganAt: at, endedAt: at, applied: 10 });
+    record.recordSurvey({ sightings, beganAt: at, endedAt: at, applied: 10 });
   }
   return record.healthOf(WATCHED);
 }

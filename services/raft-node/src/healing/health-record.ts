@@ -44,7 +44,7 @@ export class HealthRecord {
     return this.#histories.get(member)?.health ?? UNKNOWN;
   }
 
-  note(survey: SurveyResult): void {
+  recordSurvey(survey: SurveyResult): void {
     const { sightings: observations, beganAt, endedAt } = survey;
     const last =
       this.#lastSurvey !== undefined && beganAt - this.#lastSurvey.endedAt <= this.gapMsMax ? this.#lastSurvey : undefined;
@@ -90,7 +90,7 @@ export class LogStalls {
   constructor(private readonly stallMs: number) {}
 
   /** Records the progress of the logs. Every member knows its own log, and a leader also those of the others. A snapshot may take long, so its receiver is left out. */
-  note(
+  recordProgress(
     { memberId, durable, last, peers }: Pick<RaftStatus, "memberId" | "durable" | "last" | "peers">,
     now: number,
   ): void {

@@ -1,7 +1,7 @@
 import { VirtualTime } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import { SILENT_LOGGER } from "@quorate/telemetry";
-import type { IntegrityNote } from "@quorate/wire";
+import type { IntegrityMessage } from "@quorate/wire";
 import type { ApplyFailureReport } from "../messages/applier-messages";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { ApplyFailures } from "./apply-failures";
@@ -33,7 +33,7 @@ describe("a leader that can't apply an entry", () => {
 
       for (; clock.now() < 4 * timeoutMs; clock.advance(100))
         for (const voter of voters.slice(1))
-          failures.heard(voter, { effects: { index: 5 } } as IntegrityNote);
+          failures.heard(voter, { effects: { index: 5 } } as IntegrityMessage);
 
       expect(offered).toEqual([2n, 3n, 4n, 2n]);
     },

@@ -3,7 +3,7 @@ import { votersOf } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import type { Alarm, ApplyReport } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
-import { encodeApplyReport, type IntegrityNote } from "@quorate/wire";
+import { encodeApplyReport, type IntegrityMessage } from "@quorate/wire";
 import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import type { ResponseFailedReport, ApplyFailureReport } from "../messages/applier-messages";
 
@@ -55,7 +55,7 @@ export class ApplyFailures {
    * Sent to the leader with each heartbeat response: the report for the log, and the question whether the leader has
    * applied the entry.
    */
-  get note(): IntegrityNote {
+  get integrityReport(): IntegrityMessage {
     if (this.#heldEntry === undefined) return {};
     const { index, report } = this.#heldEntry;
     return { effectsWanted: index, ...(report === undefined ? {} : { applyReport: report }) };
@@ -96,7 +96,7 @@ export class ApplyFailures {
     this.#heldEntry = undefined;
   }
 
-  heard(from: MemberId, { applyReport, effects }: IntegrityNote): void {
+  heard(from: MemberId, { applyReport, effects }: IntegrityMessage): void {
     if (applyReport !== undefined && this.#isLeader) this.#proposeReport(applyReport);
     if (effects !== undefined && this.#heldEntry !== undefined && effects.index >= this.#heldEntry.index)
       this.#appliedElsewhere(from);

@@ -2,7 +2,7 @@ import { VirtualTime } from "@quorate/base";
 import type { MemberId, Role, Term } from "@quorate/raft";
 import type { Alarm, AppliedPosition } from "@quorate/state-machine";
 import { SILENT_LOGGER } from "@quorate/telemetry";
-import { decodeCommandBatch, type IntegrityNote } from "@quorate/wire";
+import { decodeCommandBatch, type IntegrityMessage } from "@quorate/wire";
 import type { AlarmClearing } from "../space/space-alarm";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { CorruptionMonitor } from "./corruption-monitor";
@@ -13,7 +13,7 @@ const WHY = "a block is damaged";
 /** The monitor of a member in virtual time. The member leads by default. The spec plays all other members. */
 class Bench {
   readonly time = new VirtualTime();
-  readonly notes: [MemberId, IntegrityNote][] = [];
+  readonly notes: [MemberId, IntegrityMessage][] = [];
   readonly ownCorruption: string[] = [];
   role: Role = "leader";
   term = 1 as Term;
@@ -28,7 +28,7 @@ class Bench {
       { memberId: SELF, incarnation: 7, alarmClearing },
       {
         raft: { tell: (message) => this.#propose(message) },
-        peers: { note: (to, note) => void this.notes.push([to, note]) },
+        peers: { sendIntegrityReport: (to, note) => void this.notes.push([to, note]) },
         view: () => this.#view(),
         clock: this.time,
         logger: SILENT_LOGGER,
@@ -55,7 +55,7 @@ class Bench {
   }
 
   /** Returns the notes sent since the last call. */
-  said(): [MemberId, IntegrityNote][] {
+  said(): [MemberId, IntegrityMessage][] {
     return this.notes.splice(0);
   }
 

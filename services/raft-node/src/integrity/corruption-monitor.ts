@@ -4,7 +4,7 @@ import { membersOf, isMajority } from "@quorate/quorum";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import type { AlarmRequest, AppliedPosition } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
-import type { Corruption, EffectDigest, IntegrityNote } from "@quorate/wire";
+import type { Corruption, EffectDigest, IntegrityMessage } from "@quorate/wire";
 import type { AlarmClearing } from "../space/space-alarm";
 import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { EffectComparison, EffectHistory } from "./effect-comparison";
@@ -20,7 +20,7 @@ export interface CorruptionMonitorOptions {
 
 export interface CorruptionMonitorDependencies {
   readonly raft: ActorRef<RaftMessage>;
-  readonly peers: { note(to: MemberId, note: IntegrityNote): void };
+  readonly peers: { sendIntegrityReport(to: MemberId, note: IntegrityMessage): void };
   readonly view: () => NodeView;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -79,7 +79,7 @@ export class CorruptionMonitor {
     this.#history.restart({ index, hash: effectHash });
   }
 
-  heard(from: MemberId, incarnation: number, report: IntegrityNote): void {
+  heard(from: MemberId, incarnation: number, report: IntegrityMessage): void {
     this.#incarnations.set(from, incarnation);
     const { effects, effectsWanted, receiverCorrupt, senderCorrupt } = report;
     if (effects !== undefined) this.#compare(from, effects);
@@ -114,7 +114,7 @@ export class CorruptionMonitor {
     const { memberId, incarnation } = this.options;
     const senderCorrupt = { incarnation, why };
     for (const to of membersOf(this.dependencies.view().raft.configuration)) {
-      if (to !== memberId) this.dependencies.peers.note(to, { senderCorrupt });
+      if (to !== memberId) this.dependencies.peers.sendIntegrityReport(to, { senderCorrupt });
     }
   }
 
@@ -192,7 +192,7 @@ export class CorruptionMonitor {
     }
     if (!shouldQuery) return;
     for (const [member, effectsWanted] of this.#comparison.questions(voters)) {
-      peers.note(member, { effectsWanted });
+      peers.sendIntegrityReport(member, { effectsWanted });
     }
   }
 
@@ -202,7 +202,7 @@ export class CorruptionMonitor {
     const hasApplied = newest !== undefined && newest.index >= index;
     if (newest === undefined) return;
     const effects = this.#history.at(index) ?? (hasApplied ? newest : undefined);
-    if (effects !== undefined) this.dependencies.peers.note(to, { effects });
+    if (effects !== undefined) this.dependencies.peers.sendIntegrityReport(to, { effects });
   }
 
   #recordCorruption(member: MemberId, corruption: Corruption): void {
@@ -226,7 +226,7 @@ export class CorruptionMonitor {
   #notifyCorruptMembers(): void {
     for (const [member, corruption] of this.#corruptMembers) {
       if (this.#incarnations.get(member) === corruption.incarnation)
-        this.dependencies.peers.note(member, { receiverCorrupt: corruption });
+        this.dependencies.peers.sendIntegrityReport(member, { receiverCorrupt: corruption });
     }
   }
 

@@ -60,7 +60,7 @@ export function readLogTimes(nodeDir: string, directoryId: string): readonly Log
  * @param by When the anchor had last changed before this start; `undefined` at the first one.
  * @returns The starts up to this one.
  */
-export async function noteStart(
+export async function recordStart(
   nodeDir: string,
   directoryId: string,
   { term, ...start }: LoggedStart & LogEnd,

@@ -107,7 +107,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   /** Records that the member runs, so that missing data count as lost from now on. Ids from the flags are not stored. */
-  async noteRunning({ identity }: Run): Promise<void> {
+  async recordRunning({ identity }: Run): Promise<void> {
     const { givenIds, peerUrls } = this.flags();
     if (givenIds !== undefined) return;
     await this.write(markRunning(this.record(), identity, peerUrls));

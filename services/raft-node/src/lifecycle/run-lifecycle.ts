@@ -3,7 +3,7 @@ import {
   decide,
   describeRefusal,
   describeWait,
-  noteText,
+  startWarningText,
   remedyText,
   type QueryResponses,
   type Drawn,
@@ -119,7 +119,7 @@ export async function runLifecycle(
       case "write":
         await host.write(step.record);
         randomValues = host.draw();
-        if (step.note !== undefined) logger.warn(noteText(step.note));
+        if (step.warning !== undefined) logger.warn(startWarningText(step.warning));
         break;
       case "connect":
         await host.connect(step.network);
@@ -132,7 +132,7 @@ export async function runLifecycle(
         responses = {};
         break;
       case "quarantine":
-        logger.warn(noteText(step.note), { path: await host.quarantine(step.part) });
+        logger.warn(startWarningText(step.warning), { path: await host.quarantine(step.part) });
         responses = {};
         break;
       case "take-over":
@@ -149,7 +149,7 @@ export async function runLifecycle(
         if (step.record !== undefined) await host.write(step.record);
         throw new StartRefusedError(step.reason, flags, directory.path);
       case "run":
-        for (const warning of step.warnings) logger.warn(noteText(warning));
+        for (const warning of step.warnings) logger.warn(startWarningText(warning));
         return step;
     }
   }

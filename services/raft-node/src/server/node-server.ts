@@ -1,6 +1,6 @@
 import { ByteArena, type ActorRef, type Clock } from "@quorate/base";
 import { BATCH_COST, BatchLimit } from "@quorate/fair";
-import type { NoteContents } from "@quorate/inspection";
+import type { StatusReports } from "@quorate/inspection";
 import { tryDecode, wireId, withTraces } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import { contained, type Tracer } from "@quorate/telemetry";
@@ -29,7 +29,7 @@ import {
   NODE_STATUSES,
   PROPOSALS,
   proposeRequestOf,
-  type AgedNote,
+  type StatusReportWithAge,
   type ResponsePartRequest,
   type NodeStatus,
   type ProposeRequest,
@@ -38,10 +38,10 @@ import {
   type NodeQuestion,
   type NodeQueryResult,
   type SiteOrder,
-  type Note,
+  type StatusReport,
 } from "@quorate/wire";
 import { isOldVersion } from "@quorate/state-machine";
-import { FANOUT_LIMITS, Notes, PRESENCE_LIMITS } from "./notes";
+import { FANOUT_LIMITS, StatusReportStore, PRESENCE_LIMITS } from "./notes";
 import { RequestWaits, type WaitHistograms } from "../meters/request-waits";
 import type { ExpiredLeases } from "../leases/expired-leases";
 import type { LeaseKeeper } from "../leases/lease-keeper";
@@ -59,7 +59,7 @@ export interface NodeServerDependencies {
   readonly tracer: Tracer;
   readonly clock: Clock;
   readonly waits: WaitHistograms;
-  readonly machine: () => NoteContents["machine"];
+  readonly machine: () => StatusReports["machine"];
   readonly status: () => NodeStatus;
   /** Gets each status of the active backup agent. */
   readonly backupsReported?: ((json: string) => void) | undefined;
@@ -100,10 +100,10 @@ export class NodeServer {
   readonly #deliveries = new DeliveryWindow();
   readonly #writeFence = new WriteFence();
   readonly #batchLimit = new BatchLimit();
-  readonly notes: Notes;
+  readonly statusReports: StatusReportStore;
   /** The reports of fan-outs are stored separately, so that they can't evict those of gateways and agents. */
-  readonly #fanoutReports: Notes;
-  readonly #presenceReports: Notes;
+  readonly #fanoutReports: StatusReportStore;
+  readonly #presenceReports: StatusReportStore;
   /** Reads that were requested since the start. */
   reads = 0;
   #subscriptions: Subscription[] = [];
@@ -113,16 +113,16 @@ export class NodeServer {
     private readonly options: NodeServerOptions,
     private readonly dependencies: NodeServerDependencies,
   ) {
-    this.notes = new Notes(dependencies.clock);
-    this.#fanoutReports = new Notes(dependencies.clock, FANOUT_LIMITS);
-    this.#presenceReports = new Notes(dependencies.clock, PRESENCE_LIMITS);
+    this.statusReports = new StatusReportStore(dependencies.clock);
+    this.#fanoutReports = new StatusReportStore(dependencies.clock, FANOUT_LIMITS);
+    this.#presenceReports = new StatusReportStore(dependencies.clock, PRESENCE_LIMITS);
   }
 
-  keepNote(report: Note): void {
+  storeStatusReport(report: StatusReport): void {
     if (report.kind === "backups") this.dependencies.backupsReported?.(report.json);
     if (report.kind === "presence") this.#presenceReports.put(report);
     else if (report.kind === "fanout") this.#fanoutReports.put(report);
-    else this.notes.put(report);
+    else this.statusReports.put(report);
   }
 
   /** Answers only status requests from now on. */
@@ -275,9 +275,9 @@ export class NodeServer {
 
   #respondToQuery(query: NodeQuestion): NodeQueryResult {
     const { metrics, timeline, backupMemory, expiredLeases } = this.dependencies;
-    const reports = (): AgedNote[] => [
+    const reports = (): StatusReportWithAge[] => [
       ...(contained("metrics", () => [this.#machineReport()]) ?? []),
-      ...this.notes.all(),
+      ...this.statusReports.all(),
       ...this.#fanoutReports.all(),
     ];
     switch (query.kind) {
@@ -294,12 +294,12 @@ export class NodeServer {
       case "expired-leases":
         return { expired: expiredLeases.after(query.after) };
       case "leave-note":
-        this.keepNote(query.note);
+        this.storeStatusReport(query.note);
         return {};
     }
   }
 
-  #machineReport(): AgedNote {
+  #machineReport(): StatusReportWithAge {
     return { sender: "", kind: "machine", json: JSON.stringify(this.dependencies.machine()), ageMs: 0 };
   }
 

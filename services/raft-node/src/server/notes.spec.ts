@@ -1,10 +1,10 @@
 import { VirtualTime } from "@quorate/base";
-import { Notes } from "./notes";
+import { StatusReportStore } from "./notes";
 
 describe("Notes", () => {
   it("keeps the newest note of each sender for 25 seconds", () => {
     const clock = new VirtualTime();
-    const notes = new Notes(clock);
+    const notes = new StatusReportStore(clock);
     for (const sender of ["gone", "alive"]) notes.put({ sender, kind: "gateway", json: "1" });
     clock.advance(20_000);
     notes.put({ sender: "alive", kind: "gateway", json: "2" });
@@ -14,7 +14,7 @@ describe("Notes", () => {
 
   it("makes the note of a service in its process when it is asked for, at most once a second", () => {
     const clock = new VirtualTime();
-    const notes = new Notes(clock);
+    const notes = new StatusReportStore(clock);
     let made = 0;
     notes.onDemand = () => ({ sender: "near", kind: "gateway", json: `${(made += 1)}` });
     const after = (ms: number) => (clock.advance(ms), notes.all()[0]?.json);
@@ -22,7 +22,7 @@ describe("Notes", () => {
   });
 
   it("limits their number and size", () => {
-    const notes = new Notes(new VirtualTime());
+    const notes = new StatusReportStore(new VirtualTime());
     for (let at = 0; at < 100; at += 1) notes.put({ sender: `${at}`, kind: "gateway", json: "" });
     notes.put({ sender: "large", kind: "gateway", json: "x".repeat(300_000) });
     expect(notes.all().map(({ sender }) => sender)).toEqual(

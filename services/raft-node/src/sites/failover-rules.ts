@@ -17,7 +17,7 @@ import {
   nameOf,
   namesOf,
   parseSites,
-  reserveNote,
+  faultToleranceWarning,
   sitesAmong,
   unknownSite,
   type SiteReport,
@@ -86,7 +86,7 @@ export function judgeFailover(
     ...describeDataLoss(source, survey, now),
     `The revision jumps. ${AFTERMATH}`,
     "If the other site still runs, both sites take writes and give out locks until they meet. That is a split brain, which you must then resolve.",
-    reserveNote(running.length),
+    faultToleranceWarning(running.length),
   ].filter((note) => note !== false);
   return {
     site,

@@ -52,7 +52,7 @@ function running(numbers: number[], membership = MEMBERSHIP) {
           failover: {
             drawId: () => BigInt(100 + index),
             record: () => ({ proposedFailovers: proposals, splitBrain: NONE }),
-            note: (noted) => Promise.resolve(void (proposals = noted)),
+            storeProposals: (noted) => Promise.resolve(void (proposals = noted)),
             begin: (order) => Promise.resolve(void [sources.push(index), begun.push(order)]),
           },
         },

@@ -45,7 +45,7 @@ export interface SiteOrdersDependencies {
     drawId(): bigint;
     record(): Pick<MemberRecord, "proposedFailovers" | "splitBrain">;
     /** Stores the cluster ids of the proposed failovers in the member's record. */
-    note(proposals: readonly bigint[]): Promise<void>;
+    storeProposals(proposals: readonly bigint[]): Promise<void>;
     /** Stores the recovery intent, and lets this member restart soon. */
     begin(intent: RecoveryIntent): Promise<void>;
   };
@@ -230,7 +230,7 @@ export class SiteOrders {
     const others = (report.abandoned ?? []).filter((id) => id !== clusterId);
     if (report.hasLeader || others.some((id) => seen?.includes(id) === false)) return report;
     try {
-      if (begin === undefined) await failover?.note([clusterId, ...others].slice(0, PROPOSALS_MAX));
+      if (begin === undefined) await failover?.storeProposals([clusterId, ...others].slice(0, PROPOSALS_MAX));
       else
         this.#failoverStart ??= failover?.begin(this.#createRecoveryIntent(clusterId, begin, report)).then(() => clusterId);
       return { ...report, source, begun: await this.#failoverStart };

@@ -83,7 +83,7 @@ export function judgeSwitch(
     demoted.length > 0 && `These voters become standbys: ${namesOf(demoted)}.`,
     withoutSite.length > 0 && `Warning: the way back needs --site at ${namesOf(withoutSite)}.`,
     sites.length === 1 && fewerVotersWarning(site, voters.length, membership),
-    reserveNote(voters.length),
+    faultToleranceWarning(voters.length),
   ].filter((note) => note !== false);
   return { ...plan, notes, change: { kind: "switch", voters: voters.map(({ id }) => id) } };
 }
@@ -120,7 +120,7 @@ export function unknownSite(site: string, membership: Membership): SiteRefusal {
   };
 }
 
-export function reserveNote(voters: number): string | false {
+export function faultToleranceWarning(voters: number): string | false {
   return voters < 3 && "Warning: with fewer than three voters, the loss of one stops the cluster.";
 }
 

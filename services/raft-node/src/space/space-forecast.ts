@@ -18,7 +18,7 @@ export class SpaceForecast {
 
   constructor(private readonly quotaBytes: number) {}
 
-  note(bytes: number, now: number): void {
+  recordSize(bytes: number, now: number): void {
     const samples = this.#samples;
     const last = samples.at(-1);
     const isNew =

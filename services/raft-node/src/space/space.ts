@@ -139,7 +139,7 @@ export class Space {
     const now = this.dependencies.clock.now();
     const bytes = this.#retainedBytes;
     this.#bytesAtLastCheck = this.#storedBytes;
-    this.#forecast.note(bytes, now);
+    this.#forecast.recordSize(bytes, now);
     this.#log.size(this.#storedBytes, this.#statusAt(bytes, now), () => this.#prefix.name, now);
   }
 

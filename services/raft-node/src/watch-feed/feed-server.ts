@@ -22,7 +22,7 @@ import {
   encodeReadRequest,
   unconfirmedHistory,
   type FeedSpan,
-  type Note,
+  type StatusReport,
   type PublisherElectionResponse,
   type Subjects,
 } from "@quorate/wire";
@@ -65,7 +65,7 @@ export interface FeedServerDependencies {
   readonly view: () => NodeView;
   readonly leaderLostAfterMs: () => number;
   /** Stores a fan-out's status report. */
-  readonly keepNote?: (report: Note) => void;
+  readonly storeStatusReport?: (report: StatusReport) => void;
 }
 
 interface PendingHistory {
@@ -175,8 +175,8 @@ export class FeedServer {
       note,
       presence,
     } = tryDecode(decodeFeedRequest, payload) ?? {};
-    if (presence !== undefined) return this.dependencies.keepNote?.({ ...presence, kind: "presence" });
-    if (note !== undefined) this.dependencies.keepNote?.({ ...note, kind: "fanout" });
+    if (presence !== undefined) return this.dependencies.storeStatusReport?.({ ...presence, kind: "presence" });
+    if (note !== undefined) this.dependencies.storeStatusReport?.({ ...note, kind: "fanout" });
     this.#positionBatcher.flush(); // before this fan-out may get events, which come after the delayed positions
     const atOwnSubject = this.#subscribers.renew(ownSubject, events, now, until, !withoutPrev);
     this.#setMode();

@@ -4,7 +4,7 @@ import { objectsOf } from "@quorate/quorum";
 import type { EntryId, RaftStatus } from "@quorate/raft";
 import type { Logger } from "@quorate/telemetry";
 import { splitObjectAddress, writeNote, type WitnessStores } from "@quorate/witness";
-import { entryToNote, noteIntervalMs } from "./witness-rules";
+import { entryForNextNote, noteIntervalMs } from "./witness-rules";
 
 export interface ProgressNotesDependencies {
   readonly stores: WitnessStores;
@@ -26,7 +26,7 @@ interface Attempt {
 const NOTE_WAIT_MS = 2000;
 
 /** Resolves when a write has ended, with or without success, or has taken too long. */
-export function withinNoteTime(write: Promise<void>, clock: Clock): Promise<void> {
+export function awaitNoteWrite(write: Promise<void>, clock: Clock): Promise<void> {
   return new Promise((resolve) => {
     const timer = clock.setTimer(NOTE_WAIT_MS, resolve);
     const ended = (): void => {
@@ -65,7 +65,7 @@ export class ProgressNotes {
       status.witness?.isChangeFinished === false ? (former ?? []) : [],
     );
     for (const object of this.#attempts.keys()) if (!objects.includes(object)) this.#attempts.delete(object);
-    const committed = entryToNote(status);
+    const committed = entryForNextNote(status);
     if (committed === undefined) return;
     const now = this.dependencies.clock.now();
     for (const object of objects) {
@@ -85,7 +85,7 @@ export class ProgressNotes {
       for (const object of this.#attempts.keys()) this.#write(object, status().committed, true);
       await Promise.all(this.#writes);
     };
-    await withinNoteTime(write(), clock);
+    await awaitNoteWrite(write(), clock);
   }
 
   #write(object: string, committed: EntryId, isStopped: boolean): void {

@@ -13,7 +13,7 @@ import {
   type WitnessStores,
 } from "@quorate/witness";
 import type { RaftMessage } from "../messages/raft-messages";
-import { withinNoteTime } from "./progress-notes";
+import { awaitNoteWrite } from "./progress-notes";
 import { headStartMs } from "./witness-rules";
 
 /** What this member has last observed of a witness object. */
@@ -141,7 +141,7 @@ export class WitnessClient {
     const ownStopNote = notes.find(({ member, isStopped }) => member === id && isStopped);
     const mayServe = stored.kind === "claimed" ? stored.half.includes(id) : half !== undefined;
     if (ownStopNote !== undefined && mayServe)
-      await withinNoteTime(writeNote(store, name, { ...ownStopNote, isStopped: false }, signal), clock);
+      await awaitNoteWrite(writeNote(store, name, { ...ownStopNote, isStopped: false }, signal), clock);
     const object = half === undefined ? stored : await claimObject(store, name, half, signal, stored);
     return { object, missed: undefined, failure: undefined };
   }

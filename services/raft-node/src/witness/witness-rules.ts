@@ -5,12 +5,12 @@
 import { couldBeQuorum, includesMajority, isQuorum, isVoter } from "@quorate/quorum";
 import { isJoint, type EntryId, type MemberId, type RaftStatus } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
-import { NOTE_MS, splitObjectAddress } from "@quorate/witness";
+import { NOTE_INTERVAL_MS, splitObjectAddress } from "@quorate/witness";
 
 export type LeaderStatus = Pick<RaftStatus, "memberId" | "configuration" | "peers" | "witness">;
 
 /** The interval between an idle voter's notes, which only show that the store still takes writes. */
-const IDLE_NOTE_MS = 3 * NOTE_MS;
+const IDLE_NOTE_MS = 3 * NOTE_INTERVAL_MS;
 /** The leader's head start in the race for a claim. A claim takes three requests, one after the other. The margin is for a busy machine, and for a first attempt that fails. */
 const HEAD_START = { requests: 3, marginMs: 300 };
 
@@ -101,7 +101,7 @@ export function headStartMs(latencyMs: number): number {
 }
 
 /** Returns the committed entry for this voter's next progress note, if it may write one. A voter writes only while it follows a leader: an old disk image that starts alone would otherwise replace the note that forbids its claim. */
-export function entryToNote({
+export function entryForNextNote({
   memberId,
   configuration,
   leader,
@@ -117,5 +117,5 @@ export function entryToNote({
 export function noteIntervalMs(status: LeaderStatus, isUnchanged: boolean): number {
   const missesVoter =
     status.witness !== undefined && votersThatAreUp(status).length < status.configuration.incoming.length;
-  return isUnchanged && !missesVoter ? IDLE_NOTE_MS : NOTE_MS;
+  return isUnchanged && !missesVoter ? IDLE_NOTE_MS : NOTE_INTERVAL_MS;
 }

@@ -50,7 +50,7 @@ export interface FeedFollowerDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly fanout: ActorRef<FeedMessage>;
-  readonly note?: () => FeedRequest["note"];
+  readonly statusReport?: () => FeedRequest["note"];
   /** Returns the member of this process while the leader is at another site. It is preferred then, because from the leader each event would cross the link between the sites a second time. */
   readonly nearMember?: (() => MemberId | undefined) | undefined;
   /** The member of this process. It answers even while the brokers reconnect to each other. */
@@ -233,7 +233,7 @@ export class FeedFollower {
     this.#scheduleRenewal();
     this.#lastRequestNumber += 1;
     const requestNumber = this.#lastRequestNumber;
-    const statusReport = this.dependencies.note?.();
+    const statusReport = this.dependencies.statusReport?.();
     const request = encodeFeedRequest({
       events: this.#wantsEvents,
       withoutPrev: !this.#wantsPrevious,
@@ -277,7 +277,7 @@ export class FeedFollower {
       if (result.kind === "not-sent") return; // the connection is down, which is not the node's fault
       this.#missedResponses += 1;
       if (result.kind === "no-responders" || this.#missedResponses >= 2) {
-        this.#directory.noteSilence(followed);
+        this.#directory.markUnresponsive(followed);
         this.#changeNode(followed);
       } else if (requestNumber === this.#lastRequestNumber) this.#renew();
       return;

@@ -42,7 +42,7 @@ describe("NodeDirectory", () => {
     const { directory, says } = start();
     says(1, 5, 1);
     says(2, 5);
-    directory.noteSilence(memberId(1));
+    directory.markUnresponsive(memberId(1));
     expect(directory.leader).toBeUndefined();
     says(1, 5, 1);
     expect(directory.leader).toBe(1n);

@@ -37,7 +37,7 @@ export class NodeDirectory {
   }
 
   /** Marks a member as unresponsive, so that its last notice about the leader is ignored. */
-  noteSilence(member: MemberId): void {
+  markUnresponsive(member: MemberId): void {
     this.#unresponsive.add(member);
   }
 

@@ -210,7 +210,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
         if (trace !== undefined) this.#spans.fed(trace);
         if (batch.traces !== undefined) this.#streams.traced(batch.traces);
         this.#origin = { ...this.#origin, term: Math.max(this.#origin.term, batch.term) };
-        this.#permissions.note(batch);
+        this.#permissions.recordNodeVersion(batch);
         if (!batch.bare && !this.#permissions.areOutdated) return this.#hub?.feed(batch);
         if (batch.changedPrefixes !== undefined) return this.#hub?.skipLarge(batch, batch.changedPrefixes);
         if (batch.bare) return this.#hub?.skipUnwatched(batch);
@@ -335,7 +335,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     this.#pacer.historyRead();
     if ("compactRevision" in read) return this.#hub?.historyCompacted(read.compactRevision, read);
     // The chunk may come from a member that lags behind the followed one.
-    if (!this.#permissions.areOutdated) this.#permissions.note(read);
+    if (!this.#permissions.areOutdated) this.#permissions.recordNodeVersion(read);
     if (!this.#permissions.areOutdated) this.#hub?.history(read);
   }
 

@@ -54,7 +54,7 @@ export function runHealingRound(
 async function runFaults(
   options: HealingRoundOptions,
   cluster: KeptMembers,
-  { loads, note }: Play,
+  { loads, onProgress: note }: Play,
 ): Promise<ReadonlyMap<Injury, number>> {
   const prng = seededPrng(options.seed);
   const until = performance.now() + options.seconds * 1000;

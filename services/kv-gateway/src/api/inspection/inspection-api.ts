@@ -18,7 +18,7 @@ import {
   decodeRevisionTimesRequest,
   decodeUsageRequest,
   type NodeMember,
-  type StatusWithNotes,
+  type StatusWithReports,
   type StatusWithTimeline,
 } from "@quorate/wire";
 import type { AuthView } from "../../middleware/auth/auth-view";
@@ -148,7 +148,7 @@ export class InspectionApi {
       try {
         const usage = JSON.parse(textOf(outcome.bytes)) as Usage;
         usageWithGrowth = this.#growth.withGrowth(usage, clock.now());
-        if (request.from.length === 0) this.#growth.note(usage, clock.now());
+        if (request.from.length === 0) this.#growth.record(usage, clock.now());
       } catch (error) {
         return done(unreadableResponseFailure(error));
       }
@@ -223,9 +223,9 @@ export class InspectionApi {
     };
   }
 
-  async #queryStatuses(members: readonly MemberId[]): Promise<StatusWithNotes[]> {
-    const queryMember = (member: MemberId): Promise<StatusWithNotes | undefined> =>
-      new Promise((resolve) => this.dependencies.queries.notes(member, MEMBER_TIMEOUT_MS, resolve));
+  async #queryStatuses(members: readonly MemberId[]): Promise<StatusWithReports[]> {
+    const queryMember = (member: MemberId): Promise<StatusWithReports | undefined> =>
+      new Promise((resolve) => this.dependencies.queries.statusReports(member, MEMBER_TIMEOUT_MS, resolve));
     return (await Promise.all(members.map(queryMember))).filter((status) => status !== undefined);
   }
 }

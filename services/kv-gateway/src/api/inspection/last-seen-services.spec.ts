@@ -1,5 +1,5 @@
-import { mergeActivity, type MemberOverview, type MemberState, type NoteContents } from "@quorate/inspection";
-import type { AgedNote } from "@quorate/wire";
+import { mergeActivity, type MemberOverview, type MemberState, type StatusReports } from "@quorate/inspection";
+import type { StatusReportWithAge } from "@quorate/wire";
 import { overviewOf } from "./overview";
 import { LastSeenServices } from "./last-seen-services";
 
@@ -14,7 +14,7 @@ const up: MemberOverview = {
 };
 const down = { ...up, state: undefined };
 
-function fanout(name: string, ageMs = 0, startedAt = 0): AgedNote {
+function fanout(name: string, ageMs = 0, startedAt = 0): StatusReportWithAge {
   const broker = { name: "m1-private", version: "2.11", address: "127.0.0.1:4222" };
   const process = { host: "north", pid: 1, version: "1.0", startedAt, broker };
   const json = JSON.stringify({
@@ -23,11 +23,11 @@ function fanout(name: string, ageMs = 0, startedAt = 0): AgedNote {
     natsWatchers: [],
     canBeChosen: true,
     process,
-  } satisfies NoteContents["fanout"]);
+  } satisfies StatusReports["fanout"]);
   return { sender: `${name} ${startedAt}`, kind: "fanout", json, ageMs };
 }
 
-function note(kind: AgedNote["kind"], contents: object): AgedNote {
+function note(kind: StatusReportWithAge["kind"], contents: object): StatusReportWithAge {
   return {
     sender: kind,
     kind,
@@ -84,7 +84,7 @@ describe("LastSeenServices", () => {
   });
 
   it("lists a service once after its restart, and two that run side by side", () => {
-    const starts = (...notes: AgedNote[]): unknown[] =>
+    const starts = (...notes: StatusReportWithAge[]): unknown[] =>
       new LastSeenServices().services(notes, [up], T).flatMap(({ startedAt }) => startedAt ?? []);
     expect(starts(fanout("a", 4000, 1), fanout("a", 0, T - 1000))).toEqual([T - 1000]);
     expect(starts(fanout("a", 0, 1), fanout("a", 0, 2))).toEqual([1, 2]);
@@ -93,7 +93,7 @@ describe("LastSeenServices", () => {
   it("keeps the seconds of a gateway that has ended or started again", () => {
     const calls = new LastSeenServices();
     const seconds = [{ secondsAgo: 1, requests: 5, writes: 0, failed: 0, totalMs: 5, longestMs: 1 }];
-    const gateway = (startedAt: number): AgedNote => {
+    const gateway = (startedAt: number): StatusReportWithAge => {
       const json = JSON.stringify({
         name: "g",
         process: { startedAt },
@@ -101,7 +101,7 @@ describe("LastSeenServices", () => {
       });
       return { sender: "g", kind: "gateway", json, ageMs: 0 };
     };
-    const ages = (time: number, ...notes: AgedNote[]): number[] =>
+    const ages = (time: number, ...notes: StatusReportWithAge[]): number[] =>
       calls.activity(notes, time).seconds.map(({ secondsAgo }) => secondsAgo);
     expect([ages(T, gateway(1)), ages(T + 1000, gateway(1)), ages(T + 5000)]).toEqual([[1], [1], [5]]);
     expect([ages(T + 9000, gateway(2)), ages(T + 400_000)]).toEqual([[1, 9], []]);

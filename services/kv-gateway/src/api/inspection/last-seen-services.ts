@@ -6,12 +6,12 @@ import {
   type Activity,
   type BrokerFacts,
   type MemberOverview,
-  type NoteContents,
+  type StatusReports,
   type ProcessFacts,
   type ServiceOverview,
 } from "@quorate/inspection";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
-import type { AgedNote } from "@quorate/wire";
+import type { StatusReportWithAge } from "@quorate/wire";
 import { contentsOf } from "./note-contents";
 import { isSameProcess, SeparateServices, type Presence } from "./separate-services";
 
@@ -58,7 +58,7 @@ export class LastSeenServices {
   }
 
   /** Adds up the activity of the gateways, including those that have exited. Otherwise a failure would erase the charts that explain it. */
-  activity(statusReports: readonly AgedNote[], time: number): Activity {
+  activity(statusReports: readonly StatusReportWithAge[], time: number): Activity {
     const current = contentsOf("gateway", statusReports);
     const reports = new Map(
       current.map(
@@ -81,9 +81,9 @@ export class LastSeenServices {
   }
 
   /** Returns the services that appear in the status reports, and those that have recently become unresponsive. */
-  services(reports: readonly AgedNote[], members: readonly MemberOverview[], time: number): ServiceOverview[] {
+  services(reports: readonly StatusReportWithAge[], members: readonly MemberOverview[], time: number): ServiceOverview[] {
     const separate = new SeparateServices(reports);
-    const reported = listReportedServices(separate.currentNotes, separate.running, time);
+    const reported = listReportedServices(separate.currentReports, separate.running, time);
     const lacksPresence = (seen: SeenService): boolean =>
       !separate.all.some((presence) => describes(presence, seen));
     const latest = reported.filter((each) => !reported.some((other) => isSuccessor(other, each)));
@@ -153,7 +153,7 @@ function describes(presence: Presence, { service, process }: SeenService): boole
 }
 
 /** Lists the gateways, fan-outs, brokers and backup agents that appear in the status reports. */
-function listReportedServices(reports: readonly AgedNote[], running: readonly Presence[], time: number): SeenService[] {
+function listReportedServices(reports: readonly StatusReportWithAge[], running: readonly Presence[], time: number): SeenService[] {
   const gateways = contentsOf("gateway", reports);
   const fanouts = contentsOf("fanout", reports);
   const agents = contentsOf("backups", reports).slice(0, 1);
@@ -223,7 +223,7 @@ function listReportedServices(reports: readonly AgedNote[], running: readonly Pr
 /** A member's services reach their broker at an internal port. Only the member's gateway knows the address for applications. */
 function applicationAddressOf(
   { name, address }: BrokerFacts,
-  gateways: readonly NoteContents["gateway"][],
+  gateways: readonly StatusReports["gateway"][],
 ): string | undefined {
   const owner = gateways.find(({ process, ownBrokerUrls }) => ownBrokerUrls && process.broker?.name === name);
   if (owner?.ownBrokerUrls) return formatUrlsWithHost(owner.ownBrokerUrls, owner.process.host) || undefined;

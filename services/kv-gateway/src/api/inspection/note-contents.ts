@@ -1,22 +1,22 @@
-import { mostWatching, type NamedWatchers, type NoteContents } from "@quorate/inspection";
-import type { AgedNote } from "@quorate/wire";
+import { mostWatching, type NamedWatchers, type StatusReports } from "@quorate/inspection";
+import type { StatusReportWithAge } from "@quorate/wire";
 
 /** Caches parsed status reports. One overview reads a report several times, and that of a busy gateway is large. */
-const PARSE_CACHE = new WeakMap<AgedNote, unknown>();
+const PARSE_CACHE = new WeakMap<StatusReportWithAge, unknown>();
 
 /** Returns the newest status report of each sender, newest first. Several members may have reports of one sender. */
-export function newestNotes(kind: keyof NoteContents, reports: readonly AgedNote[]): AgedNote[] {
+export function newestReports(kind: keyof StatusReports, reports: readonly StatusReportWithAge[]): StatusReportWithAge[] {
   const sorted = reports.filter((report) => report.kind === kind).sort((a, b) => a.ageMs - b.ageMs);
   return [...Map.groupBy(sorted, ({ sender }) => sender).values()].map(([newest]) => newest!);
 }
 
 /** Returns the parsed contents of {@link newestReports}. */
-export function contentsOf<Kind extends keyof NoteContents>(
+export function contentsOf<Kind extends keyof StatusReports>(
   kind: Kind,
-  reports: readonly AgedNote[],
-): (NoteContents[Kind] & { readonly ageSeconds: number })[] {
-  return newestNotes(kind, reports).map((report) => ({
-    ...(parseReport(report) as NoteContents[Kind]),
+  reports: readonly StatusReportWithAge[],
+): (StatusReports[Kind] & { readonly ageSeconds: number })[] {
+  return newestReports(kind, reports).map((report) => ({
+    ...(parseReport(report) as StatusReports[Kind]),
     ageSeconds: Math.floor(report.ageMs / 1000),
   }));
 }
@@ -25,11 +25,11 @@ export function contentsOf<Kind extends keyof NoteContents>(
 const FANOUT_REPORT_SECONDS_MAX = 3;
 
 /** Adds up the watchers of NATS clients in the status reports of the fan-outs. */
-export function natsWatchersIn(reports: readonly AgedNote[]): NamedWatchers[] {
+export function natsWatchersIn(reports: readonly StatusReportWithAge[]): NamedWatchers[] {
   const current = contentsOf("fanout", reports).filter(({ ageSeconds }) => ageSeconds <= FANOUT_REPORT_SECONDS_MAX);
   return mostWatching(current.flatMap(({ natsWatchers }) => natsWatchers));
 }
 
-function parseReport(report: AgedNote): unknown {
+function parseReport(report: StatusReportWithAge): unknown {
   return PARSE_CACHE.getOrInsertComputed(report, () => JSON.parse(report.json) as unknown);
 }

@@ -2,7 +2,7 @@ import { hexId, maxOf } from "@quorate/base";
 import { type MemberState, type Overview, type OverviewDetails, shownRole } from "@quorate/inspection";
 import { ALARM_NAMES } from "@quorate/protocol";
 import { hasVote } from "@quorate/quorum";
-import type { AgedNote, NodeMember, StatusWithNotes } from "@quorate/wire";
+import type { StatusReportWithAge, NodeMember, StatusWithReports } from "@quorate/wire";
 import { SeparateServices } from "./separate-services";
 import { serviceCountsOf } from "./service-counts";
 import { contentsOf, natsWatchersIn } from "./note-contents";
@@ -10,7 +10,7 @@ import { contentsOf, natsWatchersIn } from "./note-contents";
 type ReportedDetails = Pick<OverviewDetails, "gateways" | "natsWatchers" | "growingPrefix" | "backups">;
 
 /** Returns the status of the member with the highest applied index. */
-export function newestOf(statuses: readonly StatusWithNotes[]): StatusWithNotes | undefined {
+export function newestOf(statuses: readonly StatusWithReports[]): StatusWithReports | undefined {
   return statuses.toSorted((a, b) => b.appliedIndex - a.appliedIndex)[0];
 }
 
@@ -21,7 +21,7 @@ export function newestOf(statuses: readonly StatusWithNotes[]): StatusWithNotes 
  */
 export function overviewOf(
   members: readonly NodeMember[],
-  statuses: readonly StatusWithNotes[],
+  statuses: readonly StatusWithReports[],
   time: number,
 ): Omit<Overview, "cluster" | "details"> & {
   readonly details: ReportedDetails & Pick<OverviewDetails, "credentials" | "reportedBackups">;
@@ -68,14 +68,14 @@ export function overviewOf(
     healing: leader?.healing,
     serviceCounts: serviceCountsOf(separate),
     details: {
-      ...toReportedDetails(separate.currentNotes),
+      ...toReportedDetails(separate.currentReports),
       credentials: [...memberCredentials, ...separate.credentials(time)],
       reportedBackups: separate.backups,
     },
   };
 }
 
-function toMemberState(status: StatusWithNotes, committed: number): MemberState {
+function toMemberState(status: StatusWithReports, committed: number): MemberState {
   const { version, clusterVersion, revision, quotaBytes, notes } = status;
   return {
     version,
@@ -105,12 +105,12 @@ function toMemberState(status: StatusWithNotes, committed: number): MemberState 
   };
 }
 
-function describeFault({ repairing, heldIndex }: StatusWithNotes): string | undefined {
+function describeFault({ repairing, heldIndex }: StatusWithReports): string | undefined {
   if (repairing) return "its log is being repaired";
   return heldIndex > 0 ? `it can't apply entry ${heldIndex}` : undefined;
 }
 
-function toReportedDetails(reports: readonly AgedNote[]): ReportedDetails {
+function toReportedDetails(reports: readonly StatusReportWithAge[]): ReportedDetails {
   const gateways = contentsOf("gateway", reports);
   return {
     gateways: gateways.map(({ activity: _, process: _listedInServices, ...gateway }) => gateway).sort(byName),

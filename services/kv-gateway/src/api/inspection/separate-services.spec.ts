@@ -1,5 +1,5 @@
-import { problemsOf, type NoteContents } from "@quorate/inspection";
-import type { AgedNote } from "@quorate/wire";
+import { problemsOf, type StatusReports } from "@quorate/inspection";
+import type { StatusReportWithAge } from "@quorate/wire";
 import { LastSeenServices } from "./last-seen-services";
 import { overviewOf } from "./overview";
 
@@ -7,7 +7,7 @@ const MINUTE = 60_000;
 const NOW = 1000 * MINUTE;
 
 /** A gateway that ran from so many minutes ago until so many minutes ago. */
-function ran(name: string, from: number, to: number, more: Partial<NoteContents["presence"]> = {}): AgedNote {
+function ran(name: string, from: number, to: number, more: Partial<StatusReports["presence"]> = {}): StatusReportWithAge {
   const json = JSON.stringify({
     kind: "gateway",
     name,
@@ -16,12 +16,12 @@ function ran(name: string, from: number, to: number, more: Partial<NoteContents[
     uptimeMs: (from - to) * MINUTE,
     hasStopped: false,
     ...more,
-  } satisfies NoteContents["presence"]);
+  } satisfies StatusReports["presence"]);
   return { sender: `${name} ${from}`, kind: "presence", json, ageMs: to * MINUTE };
 }
 
 /** Judges the notes as a gateway does that has just started. */
-function problems(...notes: AgedNote[]): string[] {
+function problems(...notes: StatusReportWithAge[]): string[] {
   const overview = overviewOf([], [{ memberId: 1n, commitIndex: 1, alarms: [], notes } as never], NOW);
   const seen = new LastSeenServices();
   const details = {
@@ -37,7 +37,7 @@ function problems(...notes: AgedNote[]): string[] {
 
 describe("a separate service", () => {
   const stopped = { hasStopped: true };
-  it.each<[string, AgedNote[], string[]]>([
+  it.each<[string, StatusReportWithAge[], string[]]>([
     ["that died hours ago", [ran("a", 900, 600), ran("b", 901, 0)], ["a"]],
     ["that was stopped on purpose", [ran("a", 9, 1), ran("a", 9, 1, stopped)], []],
     ["that only one member still hears", [ran("a", 9, 5), ran("a", 9, 0)], []],

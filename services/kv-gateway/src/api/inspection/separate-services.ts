@@ -2,14 +2,14 @@
 import {
   PRESENCE_MS,
   type BackupRecency,
-  type NoteContents,
+  type StatusReports,
   type OwnedCredential,
   type ProcessFacts,
 } from "@quorate/inspection";
-import type { AgedNote } from "@quorate/wire";
-import { contentsOf, newestNotes } from "./note-contents";
+import type { StatusReportWithAge } from "@quorate/wire";
+import { contentsOf, newestReports } from "./note-contents";
 
-export type Presence = NoteContents["presence"] & { readonly ageMs: number; readonly ageSeconds: number };
+export type Presence = StatusReports["presence"] & { readonly ageMs: number; readonly ageSeconds: number };
 
 const UNRESPONSIVE_AFTER_MS = 3.5 * PRESENCE_MS;
 /** How long a dead process is still reported after one with another name has started. The new one may be its replacement, as in a Deployment, or an addition. */
@@ -25,12 +25,12 @@ export class SeparateServices {
   /** The services that stopped reporting without a graceful shutdown, and haven't been replaced. */
   readonly dead: readonly Presence[];
 
-  constructor(private readonly notes: readonly AgedNote[]) {
+  constructor(private readonly reports: readonly StatusReportWithAge[]) {
     // The last two status reports of a service may have the same age, so the age alone can't show that it has stopped.
     const stopped = new Set(
-      notes.filter((report) => contentsOf("presence", [report])[0]?.hasStopped).map(({ sender }) => sender),
+      reports.filter((report) => contentsOf("presence", [report])[0]?.hasStopped).map(({ sender }) => sender),
     );
-    this.all = newestNotes("presence", notes).map((report) => ({
+    this.all = newestReports("presence", reports).map((report) => ({
       ...contentsOf("presence", [report])[0]!,
       ageMs: report.ageMs,
       hasStopped: stopped.has(report.sender),
@@ -40,8 +40,8 @@ export class SeparateServices {
   }
 
   /** The status reports without those of services that have exited. The members keep these for a while, but they are stale. */
-  get currentNotes(): AgedNote[] {
-    return this.notes.filter((report) => {
+  get currentReports(): StatusReportWithAge[] {
+    return this.reports.filter((report) => {
       if (!Object.hasOwn(SERVICE_KIND_BY_REPORT, report.kind)) return true;
       const kind = report.kind as keyof typeof SERVICE_KIND_BY_REPORT;
       const { process } = contentsOf(kind, [report])[0]!;

@@ -1,5 +1,5 @@
 import type { ProcessFacts, ServiceCounts } from "@quorate/inspection";
-import type { AgedNote } from "@quorate/wire";
+import type { StatusReportWithAge } from "@quorate/wire";
 import { SeparateServices } from "./separate-services";
 import { serviceCountsOf } from "./service-counts";
 
@@ -13,7 +13,7 @@ function processAt(host: string, broker = "b1"): ProcessFacts {
   };
 }
 
-function note(kind: AgedNote["kind"], process: ProcessFacts, ageMs = 0, more: object = {}): AgedNote {
+function note(kind: StatusReportWithAge["kind"], process: ProcessFacts, ageMs = 0, more: object = {}): StatusReportWithAge {
   const json = JSON.stringify({ name: process.host, process, ...more });
   return { sender: `${kind} ${process.host}`, kind, json, ageMs };
 }
@@ -24,19 +24,19 @@ function separate(
   process: ProcessFacts,
   ageMs = 0,
   hasStopped = false,
-): AgedNote[] {
+): StatusReportWithAge[] {
   return [
     note("presence", process, ageMs, { kind, uptimeMs: 60_000, credentials: [], hasStopped }),
     note(kind === "gateway" ? "gateway" : "fanout", process),
   ];
 }
 
-function member(name: string, ageMs = 0): AgedNote[] {
+function member(name: string, ageMs = 0): StatusReportWithAge[] {
   const process = processAt(name, `${name}-private`);
   return [note("machine", process), note("gateway", process, ageMs), note("fanout", process, ageMs)];
 }
 
-const count = (...notes: AgedNote[][]): ServiceCounts => serviceCountsOf(new SeparateServices(notes.flat()));
+const count = (...notes: StatusReportWithAge[][]): ServiceCounts => serviceCountsOf(new SeparateServices(notes.flat()));
 
 describe("the counts of services", () => {
   const g1 = separate("gateway", processAt("g1"));
@@ -64,8 +64,8 @@ describe("the counts of services", () => {
   });
 
   it("have a service without a presence note while its note is new, or its member answers", () => {
-    const gateways = (notes: AgedNote[]): number => count(g1, notes).gateways;
-    const unannounced = (ageMs: number): AgedNote[] => [note("gateway", processAt("g2"), ageMs)];
+    const gateways = (notes: StatusReportWithAge[]): number => count(g1, notes).gateways;
+    const unannounced = (ageMs: number): StatusReportWithAge[] => [note("gateway", processAt("g2"), ageMs)];
     expect([unannounced(1000), unannounced(9000), member("m1", 9000)].map(gateways)).toEqual([2, 1, 2]);
   });
 

@@ -1,19 +1,19 @@
 // Counts the services on which the cluster's fault tolerance rests. The list of services waits for 5 to 13 seconds before it calls one unresponsive, because a false alarm is costly. Here a false promise is the costly error, so a service stops counting as soon as one report is overdue.
 import { DEVELOPMENT_BROKER, PRESENCE_MS, type ProcessFacts, type ServiceCounts } from "@quorate/inspection";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
-import { contentsOf, newestNotes } from "./note-contents";
+import { contentsOf, newestReports } from "./note-contents";
 import { isSameProcess, type SeparateServices } from "./separate-services";
 
 const OVERDUE_MS = 1.5 * PRESENCE_MS;
 
 /** Counts the services that the members' status reports prove to be alive. */
-export function serviceCountsOf({ running, all, currentNotes: currentReports }: SeparateServices): ServiceCounts {
+export function serviceCountsOf({ running, all, currentReports }: SeparateServices): ServiceCounts {
   const present = running.filter(({ ageMs }) => ageMs <= OVERDUE_MS);
   // A member creates its machine report when it responds, so each of these members is alive.
   const members = currentReports.flatMap((report) => contentsOf("machine", [report])[0]?.process ?? []);
   /** Returns the live processes without a presence report. A member's own services send none, and that of a separate service may not have arrived yet. */
   const withoutPresence = (kind: "gateway" | "fanout"): ProcessFacts[] =>
-    newestNotes(kind, currentReports)
+    newestReports(kind, currentReports)
       .map((report) => ({ ageMs: report.ageMs, process: contentsOf(kind, [report])[0]!.process }))
       .filter(({ process }) => !all.some((each) => isSameProcess(each.process, process)))
       .filter(

@@ -23,14 +23,14 @@ describe("UsageGrowth", () => {
     ["a prefix without a slash", undefined, usage("a", { "a/": 15 }), [undefined, 5]],
   ])("tells only what it knows of %s", (_what, next, now, expected) => {
     const growth = new UsageGrowth();
-    growth.note(usage("", { "a/": 10 }, next), 0);
+    growth.record(usage("", { "a/": 10 }, next), 0);
     const { total, entries } = growth.withGrowth(now, MINUTE);
     expect([total, ...entries].map((entry) => entry.growth?.bytes)).toEqual(expected);
   });
 
   it("looks back an hour at most", () => {
     const growth = new UsageGrowth();
-    for (let minute = 0; minute < 125; minute += 1) growth.note(usage("", { a: minute }), minute * MINUTE);
+    for (let minute = 0; minute < 125; minute += 1) growth.record(usage("", { a: minute }), minute * MINUTE);
     expect(growth.withGrowth(usage("", { a: 125 }), 125 * MINUTE).total.growth).toEqual({
       keys: 0,
       bytes: 55,

@@ -19,7 +19,7 @@ export class UsageGrowth {
    *
    * @param usage The first page of a prefix's usage.
    */
-  note(usage: Usage, now: number): void {
+  record(usage: Usage, now: number): void {
     const { name } = usage.total;
     const samples = this.#samplesOf(name, now);
     if (now - (samples.at(-1)?.at ?? -Infinity) >= SPACING_MS) samples.push({ at: now, usage });

@@ -128,7 +128,7 @@ export class UnaryRange implements Abandonable {
       }
       if (
         outcome.kind === "failed" ||
-        (outcome.next === undefined && !responseBudget.noteArrival(outcome.bytes.length))
+        (outcome.next === undefined && !responseBudget.recordArrival(outcome.bytes.length))
       ) {
         this.#reservation?.release();
         return this.#done(outcome);

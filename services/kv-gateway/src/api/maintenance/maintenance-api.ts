@@ -40,7 +40,7 @@ export class MaintenanceApi {
     private readonly directory: MemberDirectory,
     private readonly tracker: LeaderTracker,
     private readonly clock: Clock,
-    private readonly newest: Pick<NewestRevision, "revision" | "toldRevision" | "note">,
+    private readonly newest: Pick<NewestRevision, "revision" | "toldRevision" | "record">,
   ) {
     this.#leaderStatus = new LeaderStatus(queries, clock);
   }
@@ -129,7 +129,7 @@ export class MaintenanceApi {
     const deadline = this.clock.now() + Math.min(timeoutMs, this.options.requestTimeoutMs);
     const revision = this.newest.toldRevision;
     const respond = (status: NodeStatus): void => {
-      this.newest.note(status.revision);
+      this.newest.record(status.revision);
       // Monitoring needs the status of a member that can't catch up, too. Its applied index shows how far it lags.
       const reportedStatus = status.revision >= revision ? status : { ...status, revision: revision as Revision };
       done({ kind: "ok", bytes: encode(reportedStatus) });
@@ -148,7 +148,7 @@ export class MaintenanceApi {
 
   #hash(query: RawMaintenanceQuery, context: CallContext, done: ResponseCallback): undefined {
     const recordRevision: ResponseCallback = (outcome) => {
-      if (outcome.kind === "ok") this.newest.note(headerRevisionOf(outcome.bytes));
+      if (outcome.kind === "ok") this.newest.record(headerRevisionOf(outcome.bytes));
       done(outcome);
     };
     return this.ask(query, context, recordRevision, this.newest.revision);

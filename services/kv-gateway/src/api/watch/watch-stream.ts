@@ -75,7 +75,7 @@ export interface WatchStreamDependencies {
   readonly sink: WatchSink;
   /** Returns the member id to put into response headers. */
   readonly answerAs: () => RespondAs;
-  readonly newest: SeenRevision & { note(revision: number): void };
+  readonly newest: SeenRevision & { record(revision: number): void };
   /** Memory for revisions that come in parts. */
   readonly responseBudget: ResponseBudget;
   readonly turns: WatchTurns;
@@ -527,7 +527,7 @@ export class WatchStream {
 
   #deliver(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
     this.#origin = { ...origin, memberId: this.dependencies.answerAs() ?? origin.memberId };
-    if (items.length > 0) this.dependencies.newest.note(this.#connection.revision);
+    if (items.length > 0) this.dependencies.newest.record(this.#connection.revision);
     for (const item of items) this.#handleItem(item);
     const next = items.findLast((item) => item.kind === "events")?.next;
     this.#unwrittenRevisions.push(next === undefined ? this.#connection.revision : next - 1);
@@ -728,7 +728,7 @@ export class WatchStream {
   }
 
   #queueResponse(response: Omit<WatchResponse, "origin">): void {
-    this.dependencies.newest.note(response.revision);
+    this.dependencies.newest.record(response.revision);
     this.#outputQueue.push({ response: encodeWatchResponse({ origin: this.#origin, ...response }) });
   }
 

@@ -2,7 +2,7 @@ import { lackingIn } from "@quorate/backup";
 import { Command } from "commander";
 import { usageError } from "../../terminal/command-error";
 import { wantsJson, textLine } from "../../output/output-format";
-import { jumpNotes } from "../restore/point-notes";
+import { clockJumpWarnings } from "../restore/point-notes";
 import { HISTORY_HELP } from "../restore/restore-flags";
 import { restoreCommand } from "../restore/restore-command";
 import { agentCommand } from "./agent-command";
@@ -42,7 +42,7 @@ function listCommand(): Command {
         if (missingBackups !== undefined) process.stderr.write(textLine(`${missingBackups.why}.`));
         const { histories, problems } = contents;
         for (const { error } of problems) process.stderr.write(textLine(error.message));
-        for (const warning of histories.flatMap(({ made }) => jumpNotes(made)))
+        for (const warning of histories.flatMap(({ made }) => clockJumpWarnings(made)))
           process.stderr.write(textLine(warning));
         process.stdout.write(renderBackups(contents, Date.now(), isJson));
         if (histories.length > 1 && !isJson) process.stderr.write(`${historyTable(histories)}\n`);

@@ -10,8 +10,8 @@ import {
   type BrokerLogin,
   inboxTokenOf,
   listApplications,
-  notedPrefixes,
-  noteHeardPrefixes,
+  readEventPrefixes,
+  writeEventPrefixes,
   type ImportingAccount,
   type PlannedLogin,
   secretPathOf,
@@ -183,7 +183,7 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   const duplicate = tokens.find((token, index) => tokens.indexOf(token) < index);
   if (duplicate !== undefined)
     throw usageError(`The user ${duplicate} is given twice. Each needs an inbox of its own.`);
-  for (const login of applications) noteHeardPrefixes(directory, login.name, eventPrefixesOf(givenName(login)));
+  for (const login of applications) writeEventPrefixes(directory, login.name, eventPrefixesOf(givenName(login)));
   const access: Access = {
     cluster,
     users,
@@ -332,7 +332,7 @@ function prefixesOfLastRun(
   const prefixesByName = heardIn(before);
   // The prefixes are also recorded beside the secrets, so they are found even if permissions.conf was moved to the brokers.
   for (const login of applications) {
-    const recorded = notedPrefixes(directory, login.name);
+    const recorded = readEventPrefixes(directory, login.name);
     if (recorded !== undefined) prefixesByName.set(givenName(login), recorded);
   }
   if ([...prefixesByName.values()].every((prefixes) => prefixes === undefined)) return undefined;

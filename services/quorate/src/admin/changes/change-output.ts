@@ -101,7 +101,7 @@ export const JSON_OUTPUT: ChangeOutput = {
  *
  * @param hasEnd True if `--until` was given, so that later changes may exist.
  */
-export function closingNotes({ report, undo }: Ending, hasEnd: boolean): string[] {
+export function closingHints({ report, undo }: Ending, hasEnd: boolean): string[] {
   const { counts, noise, noiseFields, hasHidden, gaps } = report;
   const noChangesText = gaps === 0 ? "No changes were found." : "No changes were found outside the gaps.";
   const hints = counts.created + counts.modified + counts.deleted === 0 ? [noChangesText] : [];

@@ -18,7 +18,7 @@ import { isReadable } from "../past/cluster-reads";
 import { timesOf } from "../past/past-keys";
 import { isSnapshotFile, Snapshot } from "../past/snapshot";
 import { requireOwnSnapshot } from "../past/snapshot-origin";
-import { closingNotes, JSON_OUTPUT, TextOutput, type ChangeOutput, type TimedGap } from "./change-output";
+import { closingHints, JSON_OUTPUT, TextOutput, type ChangeOutput, type TimedGap } from "./change-output";
 import { ChangeReport } from "./change-report";
 import { selectionOf, type ChangeSelection, type SelectionFlags } from "./change-selection";
 import { withJoinedGaps, type Gap, type PastItem } from "./past-item";
@@ -120,7 +120,7 @@ async function showChanges(
       Object.values(report.counts).every((count) => count === 0)
     )
       printToStderr(context, `"${flags.kind}" is no built-in kind, so only custom resources were searched for it.`);
-    if (output !== JSON_OUTPUT) printToStderr(context, ...closingNotes(summary, period.until !== undefined));
+    if (output !== JSON_OUTPUT) printToStderr(context, ...closingHints(summary, period.until !== undefined));
   });
 }
 

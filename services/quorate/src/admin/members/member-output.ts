@@ -123,7 +123,7 @@ export function renderAddition(name: string, added: NamedAddition, format: Outpu
     `QUORATE_CLUSTER_ID="${hexId(header.clusterId)}"`,
     `QUORATE_INITIAL_CLUSTER_STATE="join"`,
     ...(areRaftNodes(members) ? [] : startCommandLines(name, added)),
-    ...majorityNote(name, members),
+    ...quorumWarning(name, members),
   ]);
 }
 
@@ -148,7 +148,7 @@ function startCommandLines(name: string, added: NamedAddition): string[] {
 }
 
 /** Returns a warning if the cluster has no quorum until the new member starts. A new voter counts at once, so a cluster of one accepts no writes until the second member runs. */
-export function majorityNote(name: string, members: readonly Member[]): string[] {
+export function quorumWarning(name: string, members: readonly Member[]): string[] {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const started = voters.filter((voter) => voter.name !== "");
   if (isMajority(started.length, voters.length)) return [];

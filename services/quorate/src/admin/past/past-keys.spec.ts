@@ -31,7 +31,7 @@ async function sourceOf(
     },
   } as unknown as QuorateClient;
   const request = { moment, selection: { range: exactly("k") }, hasBackups, needsBackups: false };
-  const { source, pages, notes } = await pastKeys(
+  const { source, pages, warnings: notes } = await pastKeys(
     { ...request, findBackups: async () => ({ from: "" }) },
     client,
   );

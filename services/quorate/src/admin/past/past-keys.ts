@@ -15,7 +15,7 @@ export interface PastKeys {
   readonly source: "history" | "backups" | "snapshot";
   /** The keys, in pages. There is at least one page. */
   readonly pages: AsyncIterable<KeyPage> | Iterable<KeyPage>;
-  readonly notes: readonly string[];
+  readonly warnings: readonly string[];
   /** Messages about selected keys that the pages lack. The list is complete once all pages have been read. */
   readonly gaps: string[];
   /** Set when the last deletion is undone: the deleted keys, as binary strings. None of them exists now. */
@@ -93,7 +93,7 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
     return {
       source: "history",
       pages: withLatestRevision(historyPages(historyPoint.revision, selection, client)),
-      notes: warnings,
+      warnings,
       gaps: [],
       pagesAt,
     };
@@ -109,7 +109,7 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
       ? { toTime: timeText(moment.time), revisionAtTime }
       : { toRevision: `${moment.revision}` };
   const pages = withLatestRevision(backupPages({ ...store, ...point }, selection, client));
-  return { source: "backups", pages, notes: [], gaps: [], pagesAt };
+  return { source: "backups", pages, warnings: [], gaps: [], pagesAt };
 }
 
 /**

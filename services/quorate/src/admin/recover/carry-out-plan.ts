@@ -24,7 +24,7 @@ import {
 import type { OpenRestorePoint } from "../restore/restore-point";
 import { RowProgress } from "../restore/row-progress";
 import { finishRecovery, unchanged, type Expected } from "./finish-recovery";
-import { noteFormerVoters } from "./former-voters";
+import { recordFormerVoters } from "./former-voters";
 import { NEXT_STEPS, say } from "./plan-lines";
 import { holderOf } from "./survey";
 import { deleteWitnessObjects } from "./witness-lines";
@@ -50,7 +50,7 @@ export async function makeNewCluster(
   const wasRunning = holderOf(dataDir.directory) !== undefined;
   const clusterId = drawClusterId(true);
   mkdirSync(dataDir.directory, { recursive: true, mode: 0o700 });
-  noteFormerVoters(dataDir, clusterId, votersToRegain(plan));
+  recordFormerVoters(dataDir, clusterId, votersToRegain(plan));
   const restoreIntent = plan.isInPlace ? undefined : buildRestoreIntent(plan, clusterId, backup);
   const expected = restoreIntent
     ? await storeRestoreIntent(plan, restoreIntent, backup)

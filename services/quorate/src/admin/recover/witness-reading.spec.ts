@@ -1,6 +1,6 @@
 import { VirtualTime } from "@quorate/base";
-import { mayBeAlive, newNote, type Survey } from "@quorate/lifecycle";
-import { NOTE_MS, writeNote } from "@quorate/witness";
+import { mayBeAlive, findNewNote, type Survey } from "@quorate/lifecycle";
+import { NOTE_INTERVAL_MS, writeNote } from "@quorate/witness";
 import { MemoryStore } from "../../../../../libs/witness/testing/memory-store";
 import { awaitNextNote, readWitness } from "./witness-reading";
 
@@ -31,7 +31,7 @@ async function start() {
   const watch = async () => {
     const before = await readWitness(SURVEY, way);
     let writer: unknown = "still waiting";
-    void awaitNextNote(before, SURVEY, way).then((after) => (writer = newNote(before, after)?.member));
+    void awaitNextNote(before, SURVEY, way).then((after) => (writer = findNewNote(before, after)?.member));
     for (let left = 200; left > 0; left -= 1) {
       clock.advance(100);
       await new Promise(setImmediate);
@@ -55,7 +55,7 @@ describe("a voter that a recovery hasn't found", () => {
   it("is alive if it writes its next note, also a late one with the same entry", async () => {
     const { clock, note, watch } = await start();
     await note(1n);
-    clock.setTimer(NOTE_MS + 3000, () => void note(1n));
+    clock.setTimer(NOTE_INTERVAL_MS + 3000, () => void note(1n));
     expect(await watch()).toBe(1n);
   });
 

@@ -1,7 +1,7 @@
 import { messageOf, pause, systemClock, type Clock } from "@quorate/base";
-import { isFullyRead, newNote, type Survey, type WitnessReading } from "@quorate/lifecycle";
+import { isFullyRead, findNewNote, type Survey, type WitnessReading } from "@quorate/lifecycle";
 import { hasVote } from "@quorate/quorum";
-import { NOTE_MS, openWitnessStore, readNotes, WitnessStores, type WitnessStore } from "@quorate/witness";
+import { NOTE_INTERVAL_MS, openWitnessStore, readNotes, WitnessStores, type WitnessStore } from "@quorate/witness";
 
 export interface WitnessWay {
   readonly clock: Clock;
@@ -10,7 +10,7 @@ export interface WitnessWay {
 
 const REAL_DEPENDENCIES: WitnessWay = { clock: systemClock, open: openWitnessStore };
 /** How long the witness is watched. A leader that misses a voter writes a witness note within this time, even if its store is slow. */
-export const WATCH_MS = 1.5 * NOTE_MS;
+export const WATCH_MS = 1.5 * NOTE_INTERVAL_MS;
 const POLL_MS = 1000;
 
 /** Reads the objects and notes of the witness. A store that fails gets a second attempt. */
@@ -44,6 +44,6 @@ export async function awaitNextNote(
   for (;;) {
     await pause(POLL_MS, dependencies.clock);
     const after = await readOnce(survey, dependencies);
-    if (dependencies.clock.now() >= end || newNote(before, after) !== undefined) return after;
+    if (dependencies.clock.now() >= end || findNewNote(before, after) !== undefined) return after;
   }
 }

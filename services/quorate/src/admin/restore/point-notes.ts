@@ -5,7 +5,7 @@ import { timeText } from "../../terminal/time-text";
 const REPORTED_JUMPS_MAX = 3;
 
 /** Returns a warning that names the later revisions which may also have been written by the requested time. They are from its last two seconds at most. */
-export function laterRevisionsNote({ revision, time, next }: RestorePoint, flag: string): string[] {
+export function laterRevisionsWarning({ revision, time, next }: RestorePoint, flag: string): string[] {
   if (next === undefined || next.revision === revision) return [];
   return [
     `Revision ${revision} is the last one that was certainly written by then. Revisions ${revision + 1} to ${next.revision} were written between ` +
@@ -18,7 +18,7 @@ export function laterRevisionsNote({ revision, time, next }: RestorePoint, flag:
  *
  * @param manifests The backups, in the order in which they were made.
  */
-export function jumpNotes(manifests: readonly Manifest[]): string[] {
+export function clockJumpWarnings(manifests: readonly Manifest[]): string[] {
   return clockJumps(manifests)
     .slice(-REPORTED_JUMPS_MAX)
     .map(

@@ -19,7 +19,7 @@ import {
 import type { RestoreRequest } from "@quorate/restore";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { useS3Settings } from "../../connection/s3-settings";
-import { laterRevisionsNote } from "./point-notes";
+import { laterRevisionsWarning } from "./point-notes";
 import { explainedRefusal, withAsOf, withPointFlags, type CommandFor } from "./refusal";
 import { ofCluster } from "./remembered-backups";
 import { selectionOf, type BackupChoice } from "./restore-flags";
@@ -122,7 +122,7 @@ export async function findPoint(
     process.stderr.write(
       `The target has ${histories.length} histories of this name. Reading ${plan.history.id}.\n`,
     );
-  for (const warning of laterRevisionsNote(plan.point, choice.asOf === undefined ? "--to-revision" : "--as-of"))
+  for (const warning of laterRevisionsWarning(plan.point, choice.asOf === undefined ? "--to-revision" : "--as-of"))
     process.stderr.write(`${warning}\n`);
   const stateOf = ({ point }: RestorePlan): RestoreInput => ({
     backups: readChain(repository, point),

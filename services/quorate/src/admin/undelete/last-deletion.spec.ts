@@ -41,10 +41,10 @@ describe("the last deletion", () => {
   it("has earlier ones only if it is told, and says what it lacks", async () => {
     expect(await read({})).toMatchObject({
       names: ["j/1", "j/2"],
-      notes: ["Others were deleted earlier, the last one at revision 30. --rev 29 adds it."],
+      warnings: ["Others were deleted earlier, the last one at revision 30. --rev 29 adds it."],
       gaps: ["1 key can't come back, because the values were compacted. A backup may have them."],
     });
-    expect(await read({}, 29)).toMatchObject({ names: ["j/1", "j/2", "x"], notes: [] });
+    expect(await read({}, 29)).toMatchObject({ names: ["j/1", "j/2", "x"], warnings: [] });
     expect((await read({ more: true, compactRevision: 7 }, 5)).gaps.slice(0, 2)).toEqual([
       "More keys were deleted than one call can bring back. Repeat it with a longer prefix for the rest.",
       "The deletions between the revisions 5 and 7 are compacted.",

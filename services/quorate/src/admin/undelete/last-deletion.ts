@@ -88,7 +88,7 @@ export async function lastDeletion(
       );
   }
   const deletions = new Map(chosen.map((deleted) => [binaryString(deleted.key), deleted]));
-  return { source: "history", pages: pages(), notes: warnings, gaps, deletions };
+  return { source: "history", pages: pages(), warnings, gaps, deletions };
 }
 
 /** Searches the history backwards in growing windows, and stops at the first that has a deletion. Each search is expensive, because the store reads the changes of all keys. */

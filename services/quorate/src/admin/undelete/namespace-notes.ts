@@ -9,7 +9,7 @@ export interface Namespace {
 }
 
 /** Returns warnings for the undo of a namespace: what restoring its keys doesn't bring back, and what may block it. */
-export async function namespaceNotes(
+export async function namespaceWarnings(
   { prefix, name }: Namespace,
   steps: readonly UndoStep[],
   client: Pick<QuorateClient, "get">,

@@ -19,7 +19,7 @@ import { backupPages } from "../past/backup-pages";
 import { backupsOf } from "../past/find-backups";
 import { lastDeletion } from "./last-deletion";
 import { requireWritableKeys } from "./long-keys";
-import { namespaceNotes, type Namespace } from "./namespace-notes";
+import { namespaceWarnings, type Namespace } from "./namespace-notes";
 import { currentHeader, type KeySelection } from "../past/cluster-reads";
 import { pastKeys, type PastKeys } from "../past/past-keys";
 import { pinnedMoment, planName, planNamed, type PlanFacts } from "./plan-name";
@@ -103,8 +103,8 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
     const view = { format, showSecrets, name, deletions: past.deletions };
     await printParts(renderPlan(plan, view));
     if (format !== "json") await printParts(renderDifferences(plan.steps, view), process.stderr);
-    const warnings = namespace ? await namespaceNotes(namespace, plan.steps, client) : [];
-    for (const line of [...past.notes, ...summaryOf(plan, past, view), ...warnings]) printToStderr(line);
+    const warnings = namespace ? await namespaceWarnings(namespace, plan.steps, client) : [];
+    for (const line of [...past.warnings, ...summaryOf(plan, past, view), ...warnings]) printToStderr(line);
     if (flags.yes === true) await carryOutAndCheck(plan, past, name, flags, client);
     else printNextSteps(plan, past, name, flags);
   });
@@ -117,7 +117,7 @@ async function readPast(pastSelection: PastSelection, client: QuorateClient, clu
     const after = flags.rev === undefined ? undefined : wholeNumber("--rev", flags.rev);
     if (flags.from === undefined) return await lastDeletion(selection.range, after, client);
     const pages = backupPages({ ...flags, ...(await findBackups("")) }, selection, client);
-    return { source: "backups", pages, notes: [], gaps: [] };
+    return { source: "backups", pages, warnings: [], gaps: [] };
   }
   if (snapshot !== undefined) {
     if ("time" in moment)
@@ -125,7 +125,7 @@ async function readPast(pastSelection: PastSelection, client: QuorateClient, clu
         "etcd doesn't record when a revision was written. With a snapshot, leave --as-of out, or give a revision.",
       );
     await requireOwnSnapshot(snapshot, selection, client, pastSelection.namespace?.prefix);
-    return { source: "snapshot", pages: snapshot.pagesAt(moment.revision, selection), notes: [], gaps: [] };
+    return { source: "snapshot", pages: snapshot.pagesAt(moment.revision, selection), warnings: [], gaps: [] };
   }
   if ("time" in moment) printToStderr(`Going back to ${timeText(moment.time)}.`);
   const request = {
