@@ -77,7 +77,7 @@ describe("a simulated member with a state that its log does not explain", () => 
         },
       });
       await cluster.pass(10_000);
-      expect(cluster.leader.node!.witness.facts?.state).toBe("open");
+      expect(cluster.leader.node!.witness.status?.state).toBe("open");
       expect(await cluster.write(5, KEY)).toBe(5);
       const [leader, follower] = [cluster.leader, cluster.followers[0]!];
       (role === "leader" ? leader : follower).plant("latest", KEY, undefined);
@@ -88,7 +88,7 @@ describe("a simulated member with a state that its log does not explain", () => 
       // A claim makes the leader a quorum, but doesn't make it right.
       follower.crash(false);
       await cluster.pass(15_000);
-      expect(leader.node!.witness.facts?.state).toBe("claimed");
+      expect(leader.node!.witness.status?.state).toBe("claimed");
       expect(await cluster.write(2, KEY)).toBe(0);
       expect(cluster.fenced.size).toBe(0);
     },

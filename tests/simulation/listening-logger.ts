@@ -1,8 +1,8 @@
-import type { LogFacts, Logger } from "@quorate/telemetry";
+import type { LogFields, Logger } from "@quorate/telemetry";
 
 /** A logger that prints nothing and passes every record to `onRecord`. The simulation detects events in a service by its log messages. */
-export function listeningLogger(onRecord: (message: string, fields: LogFacts) => void): Logger {
-  const record = (message: string, fields: LogFacts = {}): void => onRecord(message, fields);
+export function listeningLogger(onRecord: (message: string, fields: LogFields) => void): Logger {
+  const record = (message: string, fields: LogFields = {}): void => onRecord(message, fields);
   const logger: Logger = {
     trace: () => undefined,
     debug: () => undefined,

@@ -1,7 +1,7 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import { hasMarginMark } from "@quorate/protocol";
 import type { Entry } from "@quorate/raft";
-import type { LogFacts, Logger } from "@quorate/telemetry";
+import type { LogFields, Logger } from "@quorate/telemetry";
 import { decodeRawCommandBatch } from "@quorate/wire";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import { listeningLogger } from "./listening-logger";
@@ -27,7 +27,7 @@ export class MemberObserver {
   #established = false;
   #stalledLeading = false;
   /** The leader and term for which the broker reported no responders. */
-  #goneLeader: LogFacts | undefined;
+  #goneLeader: LogFields | undefined;
   #isAlarmed = false;
   #isFull = false;
   /** The indexes of entries that change alarms and are being applied. */
@@ -121,7 +121,7 @@ export class MemberObserver {
     this.#lastChunkAt = now;
   }
 
-  #onLogRecord(message: string, fields: LogFacts): void {
+  #onLogRecord(message: string, fields: LogFields): void {
     const { marks: rareStates } = this.dependencies;
     const rareState = RARE_STATE_BY_LOG_MESSAGE.get(message);
     if (rareState !== undefined) rareStates.sometimes(rareState);
@@ -137,7 +137,7 @@ export class MemberObserver {
       rareStates.sometimes("a snapshot's sender did not hold it any more");
   }
 
-  #onLeadership({ role, term, leader, established }: LogFacts): void {
+  #onLeadership({ role, term, leader, established }: LogFields): void {
     const { marks: rareStates } = this.dependencies;
     if (this.#goneLeader?.["term"] === term && this.#goneLeader?.["leader"] === leader)
       rareStates.sometimes("a leader that was given up as gone continued to lead");

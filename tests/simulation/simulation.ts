@@ -4,7 +4,7 @@ import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb } from "@quorate/protocol";
 import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import { isOk, mayChange, type Operation } from "../consistency/checkers/history";
-import { checkLeases, type LeaseFacts } from "../consistency/checkers/leases";
+import { checkLeases, type LeaseStatistics } from "../consistency/checkers/leases";
 import { checkLinearizable, SEARCH_LIMITS } from "../consistency/checkers/linearizability/check-linearizable";
 import { checkListAppend } from "../consistency/checkers/list-append/check-list-append";
 import { checkRevisions } from "../consistency/checkers/revision-replay";
@@ -307,7 +307,7 @@ export class Simulation {
 
   #report(
     operations: readonly Operation[],
-    leases: LeaseFacts,
+    leases: LeaseStatistics,
     records: readonly WatchRecord[],
   ): Omit<SimulationReport, "searched" | "listElements" | "watchesResumed"> {
     const { members, operator } = this.#participants;

@@ -90,7 +90,7 @@ export class WitnessChecker {
   #isReportedOpen(members: readonly SimulatedMember[]): boolean {
     const { incomingObject, outgoing } = this.#configuration;
     return members.some(({ id, node }) => {
-      const { state, object } = node?.witness.facts ?? {};
+      const { state, object } = node?.witness.status ?? {};
       return (
         node?.status().leader === id && state === "open" && object === incomingObject && outgoing.length === 0
       );

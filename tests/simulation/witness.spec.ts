@@ -9,7 +9,7 @@ const [STORE, OTHER_STORE] = STORES;
 const FIRST_SEED = Number(process.env["QUORATE_SEED"] ?? 1);
 const SEEDS = Array.from({ length: Number(process.env["QUORATE_SEEDS"] ?? 8) }, (_, index) => FIRST_SEED + index);
 
-const witnessReport = ({ member }: HealingHost) => member?.node?.witness.facts;
+const witnessReport = ({ member }: HealingHost) => member?.node?.witness.status;
 const followerOf = (cluster: HealingCluster): HealingHost =>
   cluster.voters.find((host) => host !== cluster.leader)!;
 

@@ -50,7 +50,7 @@ export async function watchCredentials(
     for (const file of files) void file.read();
     otherCredentials();
   });
-  const listExpiries = (): CredentialFacts[] => [...files.flatMap(({ facts }) => facts ?? []), ...otherCredentials()];
+  const listExpiries = (): CredentialFacts[] => [...files.flatMap(({ expiry: facts }) => facts ?? []), ...otherCredentials()];
   activeSource = listExpiries;
   return {
     [Symbol.dispose]: () => {
@@ -62,7 +62,7 @@ export async function watchCredentials(
 
 /** A credential file, and the expiry of the last valid credential that was read from it. */
 class ExpiringFile {
-  facts: CredentialFacts | undefined;
+  expiry: CredentialFacts | undefined;
   #content: Buffer | undefined;
   #isReading = false;
 
@@ -84,7 +84,7 @@ class ExpiringFile {
       if (this.#content?.equals(content)) return;
       this.#content = content;
       const validity = this.validityOf(content);
-      this.facts = validity && { source, path, expiresAt: validity.to, renewBy: renewalTime(validity) };
+      this.expiry = validity && { source, path, expiresAt: validity.to, renewBy: renewalTime(validity) };
     } catch {
       // The process goes on with the last good credential while its file is being replaced.
     } finally {

@@ -340,7 +340,7 @@ export function addressProblem(
 }
 
 /** What one member or gateway knows about a voter. */
-export interface VoterFacts {
+export interface VoterStatus {
   /** In hexadecimal. */
   readonly id: string;
   readonly isUnstarted: boolean;
@@ -348,7 +348,7 @@ export interface VoterFacts {
 }
 
 /** Returns a problem if a voter that was added but never started costs the quorum. A new voter counts at once, and removing it needs a quorum too. */
-export function unstartedVoterProblem(voters: readonly VoterFacts[]): Problem | undefined {
+export function unstartedVoterProblem(voters: readonly VoterStatus[]): Problem | undefined {
   const unresponsive = voters.filter(({ isResponding }) => !isResponding);
   const unstarted = unresponsive.filter(({ isUnstarted }) => isUnstarted);
   if (unstarted.length === 0 || includesMajority(voters, ({ isResponding }) => isResponding)) return undefined;

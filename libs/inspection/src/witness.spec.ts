@@ -5,10 +5,10 @@ import { reserveOf } from "./reserve";
 import { sitesOf } from "./sites";
 import { witnessProblem } from "./witness";
 
-type Facts = Partial<WitnessFacts> | "down";
+type WitnessView = Partial<WitnessFacts> | "down";
 
 /** m1 leads if it is up. The first half is in the west. */
-function voters(...all: Facts[]): MemberOverview[] {
+function voters(...all: WitnessView[]): MemberOverview[] {
   return all.map((facts, at) => ({
     ...{
       id: `${at + 1}`,
@@ -27,10 +27,10 @@ function voters(...all: Facts[]): MemberOverview[] {
   }));
 }
 
-const CLAIMED: Facts = { state: "claimed", half: ["1"] };
+const CLAIMED: WitnessView = { state: "claimed", half: ["1"] };
 
 describe("the reserve of a cluster with a witness", () => {
-  it.each<[Facts[], number, RegExp | undefined]>([
+  it.each<[WitnessView[], number, RegExp | undefined]>([
     [[{}, {}], 1, undefined],
     [[{}, {}, {}, {}], 2, undefined],
     [[{ state: "idle" }, { state: "idle" }, { state: "idle" }], 1, undefined],
@@ -54,13 +54,13 @@ describe("the reserve of a cluster with a witness", () => {
   });
 
   it("is the first problem of a half that waits for the other one", () => {
-    const claimed: Facts = { state: "claimed", half: ["1", "2"] };
+    const claimed: WitnessView = { state: "claimed", half: ["1", "2"] };
     const [first] = problemsOf({ time: 0, alarms: [], members: voters("down", "down", claimed, claimed) });
     expect(first!.text).toMatch(/^m1 and m2 have claimed it/);
   });
 
   it("covers either site of two, and after a claim only the other one", () => {
-    const survived = (...facts: Facts[]): string[] =>
+    const survived = (...facts: WitnessView[]): string[] =>
       sitesOf(voters(...facts)).flatMap(({ name, isLossSurvived }) => (isLossSurvived ? name : []));
     expect(survived({}, {}, {}, {})).toEqual(["east", "west"]);
     expect(survived({ state: "changing" }, {}, {}, {})).toEqual([]);

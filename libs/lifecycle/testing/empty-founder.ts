@@ -1,4 +1,4 @@
-import type { Facts, Flags } from "../src/facts";
+import type { StartInput, Flags } from "../src/facts";
 import { advised, EMPTY, type Heard } from "./starting-member";
 
 export const INITIAL_MEMBERS = [2n, 1n, 3n].map((id) => ({ id, name: `m${id}` }));
@@ -20,6 +20,6 @@ export function begunWith(directory?: string, copy?: object): object {
 }
 
 /** Returns the next step of m1, an empty initial member among three, with what the operator is told. */
-export function initialMemberStep(responses: Heard, flags: Partial<Flags> = {}, overrides: Partial<Facts> = {}): object {
+export function initialMemberStep(responses: Heard, flags: Partial<Flags> = {}, overrides: Partial<StartInput> = {}): object {
   return advised({ initialMembers: INITIAL_MEMBERS, ...flags }, EMPTY, responses, overrides);
 }

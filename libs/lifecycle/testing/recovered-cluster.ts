@@ -1,6 +1,6 @@
 // The cluster 8 and the clusters that have replaced it: 9 by `quorate recover`, and 0x19 by a failover that has recorded no revision.
 import type { Ancestor, Lineage } from "@quorate/lineage";
-import type { Greeting, RunningFacts, SideReport } from "../src/facts";
+import type { Greeting, ReviewInput, SideReport } from "../src/facts";
 import type { Side } from "../src/record";
 import type { Review } from "../src/running";
 import { reviewed } from "./running-member";
@@ -51,6 +51,6 @@ export function sideReport(state: SideReport["state"]): SideReport {
 }
 
 /** Reviews a member of one side, which has only just met the other. */
-export function reviewedIn(lineage: Lineage, overrides: Partial<RunningFacts>, hasLeader = true): Review {
+export function reviewedIn(lineage: Lineage, overrides: Partial<ReviewInput>, hasLeader = true): Review {
   return reviewed({ lineage, record: RUN, metMs: 0, ...overrides }, 1, hasLeader);
 }

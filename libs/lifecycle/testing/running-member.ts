@@ -1,4 +1,4 @@
-import type { Flags, Notice, RunningFacts } from "../src/facts";
+import type { Flags, Notice, ReviewInput } from "../src/facts";
 import { ACTIVE_RECORD, applyChange, type Addresses, type MemberRecord } from "../src/record";
 import { review, type Review } from "../src/running";
 import { FLAGS } from "./starting-member";
@@ -8,7 +8,7 @@ export const NO_EFFECT = { changes: [], restarts: false };
 const LONG_MS = 60_000;
 
 /** Returns the review input of m1. A cluster with an odd id has the brokers of a forced or recovered one. */
-export function runningFactsOf(overrides: Partial<RunningFacts>, initialMemberCount = 3, hasLeader = true): RunningFacts {
+export function createReviewInput(overrides: Partial<ReviewInput>, initialMemberCount = 3, hasLeader = true): ReviewInput {
   const flags: Flags = {
     ...FLAGS,
     initialMembers: Array.from({ length: initialMemberCount }, (_, index) => ({ id: BigInt(index + 1), name: `m${index + 1}` })),
@@ -32,8 +32,8 @@ export function runningFactsOf(overrides: Partial<RunningFacts>, initialMemberCo
   };
 }
 
-export function reviewed(...args: Parameters<typeof runningFactsOf>): Review {
-  return review(runningFactsOf(...args));
+export function reviewed(...args: Parameters<typeof createReviewInput>): Review {
+  return review(createReviewInput(...args));
 }
 
 export function activeWith(addresses: Addresses): MemberRecord {

@@ -1,5 +1,5 @@
 import { describeRefusal, describeWait, startWarningText } from "../src/advice";
-import type { QueryResponses, Facts, Flags, DiskState, Greeting, Notice, OwnData } from "../src/facts";
+import type { QueryResponses, StartInput, Flags, DiskState, Greeting, Notice, OwnData } from "../src/facts";
 import { ACTIVE_RECORD, NO_RECORD, type Identity, type MemberRecord, type Retired } from "../src/record";
 import { decide } from "../src/start";
 import type { Step } from "../src/step";
@@ -145,12 +145,12 @@ export function says(text: RegExp): { readonly text: unknown } {
 }
 
 /** Returns the start input of a member that has run, sees no peer, and is connected, unless the arguments say otherwise. */
-export function factsOf(
+export function createStartInput(
   flags: Partial<Flags>,
   directory: Partial<DiskState> = {},
   responses: Heard = {},
-  overrides: Partial<Facts> = {},
-): Facts {
+  overrides: Partial<StartInput> = {},
+): StartInput {
   return {
     flags: { ...FLAGS, ...flags },
     directory: { path: "dir", contents: "member", record: RUN, ...directory },
@@ -165,12 +165,12 @@ export function factsOf(
   };
 }
 
-export function next(...args: Parameters<typeof factsOf>): Step {
-  return decide(factsOf(...args));
+export function next(...args: Parameters<typeof createStartInput>): Step {
+  return decide(createStartInput(...args));
 }
 
 /** Like {@link decideNext}, with what the operator is told. */
-export function advised(...args: Parameters<typeof factsOf>): object {
+export function advised(...args: Parameters<typeof createStartInput>): object {
   return withAdvice(next(...args), args[0]);
 }
 

@@ -35,7 +35,7 @@ interface Committed {
 
 /** Observes a whole cluster from outside and records every broken rule. */
 export class SafetyChecker {
-  readonly breaches: { readonly rule: Rule; readonly facts: string }[] = [];
+  readonly breaches: { readonly rule: Rule; readonly details: string }[] = [];
   readonly #leaders = new Map<Term, MemberId>();
   /** Each member's log in memory, rebuilt from its `persist` effects. */
   readonly #logs = new Map<MemberId, Entry[]>();
@@ -86,7 +86,7 @@ export class SafetyChecker {
   }
 
   breach(rule: Rule, details: string): void {
-    this.breaches.push({ rule, facts: details });
+    this.breaches.push({ rule, details });
   }
 
   /** Records that a member starts with the contents of its disk. */

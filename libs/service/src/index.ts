@@ -5,5 +5,5 @@ export { ClusterBinding } from "./one-cluster/cluster-binding";
 export { serveOneCluster } from "./one-cluster/serve-one-cluster";
 export { reportPresence } from "./presence";
 export { logRequestBug, onStopSignals, onUnexpectedError } from "./process-events";
-export { processFacts } from "./process-facts";
+export { describeProcess } from "./process-facts";
 export { runStateless, STATELESS_EXIT, type ProcessEnvironment, type RunningService } from "./run-stateless";

@@ -12,7 +12,7 @@ import {
   type LeaderNotice,
   type Subjects,
 } from "@quorate/wire";
-import { processFacts } from "./process-facts";
+import { describeProcess } from "./process-facts";
 
 export interface PresenceDependencies {
   readonly transport: Transport;
@@ -42,7 +42,7 @@ export function reportPresence(
       if (transport.status === "closed") return;
       const json = JSON.stringify({
         ...service,
-        process: processFacts(transport),
+        process: describeProcess(transport),
         credentials: credentialExpiries(),
         uptimeMs: Math.round(clock.now() - startedAt),
         hasStopped,

@@ -4,7 +4,7 @@ import { QUORATE_BUILD } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 
 /** Returns the status that this process reports about itself for overviews. */
-export function processFacts(transport: Pick<Transport, "status" | "broker">): ProcessFacts {
+export function describeProcess(transport: Pick<Transport, "status" | "broker">): ProcessFacts {
   return {
     host: hostname(),
     pid: process.pid,

@@ -50,7 +50,7 @@ export async function stateDigest(chunks: AsyncIterable<Uint8Array>): Promise<st
 }
 
 /** Summarizes the changes in a segment of a continuous backup other than those of keys: metadata and leases. */
-export class ChangeFacts {
+export class MetadataChanges {
   readonly #meta = createHash("sha256");
   readonly #changedLeases: ColumnRows[] = [];
   #hasAllLeases = false;

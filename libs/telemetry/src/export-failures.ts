@@ -1,5 +1,5 @@
 import { hideCredentials, systemClock, type Clock } from "@quorate/base";
-import type { LogFacts, Logger } from "./logger";
+import type { LogFields, Logger } from "./logger";
 import type { Signal } from "./otlp-settings";
 
 /** Each warning is logged at most once in this interval. The warning is exported too, so without a limit each failure would cause the next. */
@@ -40,7 +40,7 @@ export class ExportFailures {
     return this.clock.now() - (this.#failedAt.get(new URL(url).origin) ?? -Infinity) < FAILING_MS;
   }
 
-  #warn(message: string, url: string, fields: LogFacts): void {
+  #warn(message: string, url: string, fields: LogFields): void {
     const now = this.clock.now();
     if (now - (this.#warnedAt.get(message) ?? -Infinity) < WARNING_INTERVAL_MS) return;
     this.#warnedAt.set(message, now);

@@ -6,7 +6,7 @@ export {
   createLogger,
   flushLogs,
   SILENT_LOGGER,
-  type LogFacts,
+  type LogFields,
   type Logger,
   type LoggerOptions,
   type LogLevel,

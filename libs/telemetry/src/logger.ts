@@ -9,19 +9,19 @@ import { RepeatedLines } from "./repeated-lines";
 export type LogLevel = "trace" | "debug" | "info" | "warn" | "error" | "silent";
 
 /** The structured fields of a log record. `error` is written with its stack and causes. A bigint is an id and is written in hex. `traceparent` links the record to a span. */
-export type LogFacts = Readonly<Record<string, unknown>>;
+export type LogFields = Readonly<Record<string, unknown>>;
 
 /** A structured logger. The message is constant, and values that vary go into the fields. */
 export interface Logger {
-  trace(message: string, fields?: LogFacts): void;
-  debug(message: string, fields?: LogFacts): void;
-  info(message: string, fields?: LogFacts): void;
-  warn(message: string, fields?: LogFacts): void;
-  error(message: string, fields?: LogFacts): void;
+  trace(message: string, fields?: LogFields): void;
+  debug(message: string, fields?: LogFields): void;
+  info(message: string, fields?: LogFields): void;
+  warn(message: string, fields?: LogFields): void;
+  error(message: string, fields?: LogFields): void;
   /** Whether records of this level are written. Check this first if the fields are expensive to collect. */
   isEnabled(level: Exclude<LogLevel, "silent">): boolean;
   /** Returns a logger that adds `fields` to every record. */
-  child(fields: LogFacts): Logger;
+  child(fields: LogFields): Logger;
 }
 
 export interface LoggerOptions {
@@ -98,31 +98,31 @@ function serializedError(error: unknown): unknown {
 class PinoLogger implements Logger {
   readonly #pino: pino.Logger;
   readonly #repeats: RepeatedLines;
-  readonly #fields: LogFacts;
+  readonly #fields: LogFields;
 
-  constructor(logger: pino.Logger, repeats: RepeatedLines, fields: LogFacts) {
+  constructor(logger: pino.Logger, repeats: RepeatedLines, fields: LogFields) {
     this.#pino = logger;
     this.#repeats = repeats;
     this.#fields = fields;
   }
 
-  trace(message: string, fields?: LogFacts): void {
+  trace(message: string, fields?: LogFields): void {
     this.#write("trace", message, fields);
   }
 
-  debug(message: string, fields?: LogFacts): void {
+  debug(message: string, fields?: LogFields): void {
     this.#write("debug", message, fields);
   }
 
-  info(message: string, fields?: LogFacts): void {
+  info(message: string, fields?: LogFields): void {
     this.#write("info", message, fields);
   }
 
-  warn(message: string, fields?: LogFacts): void {
+  warn(message: string, fields?: LogFields): void {
     this.#write("warn", message, fields);
   }
 
-  error(message: string, fields?: LogFacts): void {
+  error(message: string, fields?: LogFields): void {
     this.#write("error", message, fields);
   }
 
@@ -130,11 +130,11 @@ class PinoLogger implements Logger {
     return this.#pino.isLevelEnabled(level);
   }
 
-  child(fields: LogFacts): Logger {
+  child(fields: LogFields): Logger {
     return new PinoLogger(this.#pino, this.#repeats, { ...this.#fields, ...fields });
   }
 
-  #write(level: Exclude<LogLevel, "silent">, message: string, fields: LogFacts | undefined): void {
+  #write(level: Exclude<LogLevel, "silent">, message: string, fields: LogFields | undefined): void {
     if (!this.isEnabled(level)) return;
     const record = withHexIds({ ...this.#fields, ...fields });
     const writeRepeats = (repeats: number): void => this.#pino[level]({ ...record, repeats }, message);
@@ -148,7 +148,7 @@ class PinoLogger implements Logger {
 }
 
 /** Returns a key that is equal for equal records, even if they belong to different traces. */
-function deduplicationKey(message: string, record: LogFacts): string {
+function deduplicationKey(message: string, record: LogFields): string {
   const values = Object.values<unknown>({ ...record, traceparent: undefined }).map((value) =>
     value instanceof Error ? value.message : inspect(value, { breakLength: Infinity }),
   );
@@ -214,7 +214,7 @@ function outputStream(dest: number | string, onRecovered: (dropped: number) => v
   return output;
 }
 
-function withHexIds(fields: LogFacts | undefined): Record<string, unknown> {
+function withHexIds(fields: LogFields | undefined): Record<string, unknown> {
   const printed: Record<string, unknown> = {};
   for (const name in fields) {
     const value = fields[name];

@@ -7,7 +7,7 @@ import {
 } from "@quorate/backup";
 import { utf8, type Clock, type Timer, everyBeat } from "@quorate/base";
 import type { BackupRecency, StatusReports } from "@quorate/inspection";
-import { processFacts } from "@quorate/service";
+import { describeProcess } from "@quorate/service";
 import { contained, type Logger, type MetricRegistry, type Tracer } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import { encodeNodeQuestion, type NodeMember, type Subjects } from "@quorate/wire";
@@ -345,7 +345,7 @@ export class BackupAgent {
   /** Sends a status report on the backups to the members, where the web UI finds it. */
   #report(members: readonly Pick<NodeMember, "id">[]): void {
     const { transport, subjects } = this.dependencies;
-    const status: StatusReports["backups"] = { ...this.#status(), process: processFacts(transport) };
+    const status: StatusReports["backups"] = { ...this.#status(), process: describeProcess(transport) };
     const report = { sender: this.#self.id, kind: "backups", json: JSON.stringify(status) };
     const request = encodeNodeQuestion({ kind: "leave-note", note: report });
     for (const { id } of members) transport.publish(subjects.node(id, "status"), request);

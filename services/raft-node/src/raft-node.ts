@@ -422,7 +422,7 @@ export class RaftNode {
     return this.#witness.leave(() => this.handOver(transferTimeoutMs));
   }
 
-  get witness(): Pick<NodeWitness, "facts" | "awaitsRenewal" | "announceStop" | "stopped"> {
+  get witness(): Pick<NodeWitness, "status" | "awaitsRenewal" | "announceStop" | "stopped"> {
     return this.#witness;
   }
 
@@ -506,7 +506,7 @@ export class RaftNode {
     const { raft, position, databaseBytes, condition } = this.#consensus.view();
     const { quotaBytes } = this.options.quota;
     const { identity, incarnation } = this.dependencies.start;
-    const { facts: witness, objects: witnessObjects } = this.#witness;
+    const { status: witness, objects: witnessObjects } = this.#witness;
     return {
       clusterId: identity.clusterId,
       memberId: identity.memberId,
@@ -793,13 +793,13 @@ export class RaftNode {
         status: () => this.status(),
         machine: () => ({
           ...this.dependencies.machine(),
-          space: this.#space.facts,
+          space: this.#space.status,
           growingPrefix: this.#space.growingPrefix,
           spares: this.#healer.spares,
           absences: this.#healer.absences,
           sites: this.#healer.sites,
           standbys: this.standbys,
-          witness: this.#witness.facts,
+          witness: this.#witness.status,
         }),
         takeSiteOrder: (order) => this.#sites.take(order),
         takeWitnessOrder: (address) => this.#witness.changes.take(address),

@@ -27,7 +27,7 @@ import { parseDurationMs } from "@quorate/options";
 import { hasVote, isStandby } from "@quorate/quorum";
 import { RAFT_DEFAULTS, type LogIndex, type MemberId, type RaftStatus } from "@quorate/raft";
 import { hasRun, CLUSTER_VERSION_MAX } from "@quorate/state-machine";
-import { processFacts } from "@quorate/service";
+import { describeProcess } from "@quorate/service";
 import { MetricRegistry, QUORATE_BUILD, type Logger, type Tracer } from "@quorate/telemetry";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { s3FilesIn, type MemberMemory } from "@quorate/backup";
@@ -40,7 +40,7 @@ import { DiskSpace } from "./monitoring/disk-space";
 import { ExpectedVoters } from "./disaster/expected-voters";
 import { SourcesFile } from "./disaster/known-sources";
 import { anchorChangedAt, recordStart } from "./lifecycle/log-times";
-import { machineFacts } from "./monitoring/machine-facts";
+import { collectMachineStatus } from "./monitoring/machine-facts";
 import { waitHistograms } from "./meters/request-waits";
 import type { DetectedCorruption } from "./disk/damage";
 import { registerNodeMetrics } from "./monitoring/node-metrics";
@@ -247,7 +247,7 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
     meters,
     counts: () => node.counts,
     standbys: () => node.standbys,
-    witness: () => node.witness.facts,
+    witness: () => node.witness.status,
     keptWrites: () => quarantined.writes,
     recovery: () => ({
       command: rivalMonitor.quorumLoss && recoveryCommand(rivalMonitor.quorumLoss),
@@ -280,8 +280,8 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
     isFenced: rivalMonitor.isFenced,
     failover: createFailoverHooks(environment),
     machine: () => ({
-      ...machineFacts(options, meters, disk.last),
-      process: processFacts(connections.transport),
+      ...collectMachineStatus(options, meters, disk.last),
+      process: describeProcess(connections.transport),
       credentials: credentialExpiries(),
       otherCluster: rivalMonitor.otherCluster,
       dataDir: environment.host.givenDir,

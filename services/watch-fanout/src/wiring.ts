@@ -6,7 +6,7 @@ import type { StatusReports } from "@quorate/inspection";
 import type { ClusterIdentity } from "@quorate/lineage";
 import { memoryBudget, processMemory } from "@quorate/memory";
 import { eventPrefixBytes, parseClusterName } from "@quorate/protocol";
-import { connectService, type ClusterBinding, processFacts, reportPresence } from "@quorate/service";
+import { connectService, type ClusterBinding, describeProcess, reportPresence } from "@quorate/service";
 import type { Logger, Tracer } from "@quorate/telemetry";
 import { newTokenProvider } from "@quorate/tokens";
 import type { ShortWay, Transport } from "@quorate/transport";
@@ -117,7 +117,7 @@ export async function startFanout(
           streams,
           natsWatchers,
           canBeChosen: true,
-          process: processFacts(transport),
+          process: describeProcess(transport),
         } satisfies StatusReports["fanout"]),
     },
   );

@@ -18,7 +18,7 @@ export interface HeldLease {
 }
 
 /** Counts about the leases of a run. */
-export interface LeaseFacts {
+export interface LeaseStatistics {
   /** The number of leases with keys that expired. */
   readonly expired: number;
   readonly renewals: number;
@@ -40,7 +40,7 @@ export function checkLeases(
   leases: readonly HeldLease[],
   log: readonly Change[],
   appliedAt: (revision: number) => number,
-): LeaseFacts {
+): LeaseStatistics {
   const changes = Map.groupBy(log, ({ key }) => key);
   let expired = 0;
   for (const lease of leases) {

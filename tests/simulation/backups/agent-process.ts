@@ -5,14 +5,14 @@ import type { MemoryNetwork } from "../../../libs/transport/testing/memory-netwo
 import { BackupAgent } from "../../../services/backup-agent/src/agent";
 import { cronSchedule } from "../../../services/backup-agent/src/cron-schedule";
 import { CLUSTER, SUBJECTS } from "./members";
-import type { AgentFacts, AgentSettings, SiteFacts } from "./participants";
+import type { AgentView, AgentSettings, SiteView } from "./participants";
 import type { Target } from "./target";
 import { TargetAccess } from "./target-access";
 import { scratchRestore } from "./verification-checks";
 import type { World } from "./world";
 
 /** The site on which an agent runs. */
-interface AgentHost extends SiteFacts {
+interface AgentHost extends SiteView {
   readonly network: MemoryNetwork;
   readonly settings: AgentSettings;
   readonly agents: Set<AgentProcess>;
@@ -20,7 +20,7 @@ interface AgentHost extends SiteFacts {
 }
 
 /** A real agent, in a process that can be killed at any moment. */
-export class AgentProcess implements AgentFacts {
+export class AgentProcess implements AgentView {
   /** The id that the agent reports in its status. */
   readonly id: string;
   readonly name: string;

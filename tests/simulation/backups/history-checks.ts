@@ -1,6 +1,6 @@
 /** Checks that agents detect every rollback, report no false one, and make no full backup without a reason. */
 import { isSameCluster } from "@quorate/lineage";
-import type { AgentFacts } from "./participants";
+import type { AgentView } from "./participants";
 import type { TrueBackup } from "./ledger";
 import { CALM_MS, SECOND } from "./times";
 import type { World } from "./world";
@@ -22,7 +22,7 @@ export function checkBranch(world: World, backup: TrueBackup): void {
     world.report(`${backup.id} is in one history with ${abandoned.id}, which a rollback has abandoned`);
 }
 
-export function checkRollbackWarning(world: World, { name, site: { lives: timelines } }: AgentFacts): void {
+export function checkRollbackWarning(world: World, { name, site: { lives: timelines } }: AgentView): void {
   world.count("a rollback is found");
   // The data may have been replaced again while the agent compared them.
   const isTrue = timelines
@@ -36,7 +36,7 @@ export function checkRollbackWarning(world: World, { name, site: { lives: timeli
 }
 
 /** Checks that, without recent faults, two full backups of a cluster fall in different periods of its schedule. */
-export function checkFullBackup(world: World, { settings }: AgentFacts, backup: TrueBackup): void {
+export function checkFullBackup(world: World, { settings }: AgentView, backup: TrueBackup): void {
   const periodOf = ({ manifest }: TrueBackup): number =>
     Math.floor(manifest.createdAt / (settings.fullSeconds * SECOND));
   if (backup.manifest.kind !== "full" || world.calmMs < CALM_MS) return;

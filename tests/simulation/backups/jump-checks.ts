@@ -2,7 +2,7 @@
 import { maxOf } from "@quorate/base";
 import { revisionAfterFailover } from "@quorate/state-machine";
 import { newestRevisionOf } from "./ledger";
-import type { SiteFacts } from "./participants";
+import type { SiteView } from "./participants";
 import type { State } from "./truth";
 import { Violation } from "./violation";
 import type { World } from "./world";
@@ -16,7 +16,7 @@ const WRITES_MAX = 10_000;
  * @param highest The highest revision that the command has found in the target.
  * @throws {Violation}
  */
-export function jump(world: World, site: SiteFacts, source: State, highest: number): number {
+export function jump(world: World, site: SiteView, source: State, highest: number): number {
   const next = revisionAfterFailover(Math.max(source.last.revision, highest), site.date());
   world.count("the revision jumps");
   const used = world.writes.map(({ revision }) => revision);

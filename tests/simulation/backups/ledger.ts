@@ -1,6 +1,6 @@
 /** The ground truth about backups: what each really contains, and which can be restored. It shares no code with the product's search for chains. */
 import { decodeManifest, partsOfName, type BackupKey, type Manifest } from "@quorate/backup";
-import type { AgentFacts } from "./participants";
+import type { AgentView } from "./participants";
 import { directoryOf, type Target } from "./target";
 import type { State } from "./truth";
 
@@ -44,7 +44,7 @@ export class Ledger {
    *
    * @returns The backup that this blob completes, if any.
    */
-  recordBlob({ site, id: agentId }: AgentFacts, name: string, at: number): TrueBackup | undefined {
+  recordBlob({ site, id: agentId }: AgentView, name: string, at: number): TrueBackup | undefined {
     this.#written.set(name, this.target.blobs.get(name)!.bytes);
     const { id = "", part } = partsOfName(name) ?? {};
     if (part !== "manifest") return undefined;

@@ -1,5 +1,5 @@
 import { partsOfName } from "@quorate/backup";
-import type { AgentFacts, AgentObserver } from "./participants";
+import type { AgentView, AgentObserver } from "./participants";
 import { checkBranch, checkFullBackup, checkRollbackWarning } from "./history-checks";
 import { checkDeletion } from "./removal-checks";
 import { RetentionChecks } from "./retention-checks";
@@ -10,14 +10,14 @@ import type { World } from "./world";
 export class Observer implements AgentObserver {
   readonly #retention: RetentionChecks;
   /** For each backup, the agents that may delete its data while it has no manifest: its writer, and those that removed its manifest. */
-  readonly #owners = new Map<string, Set<AgentFacts>>();
-  readonly #extraFullBackupCounts = new Map<AgentFacts, number>();
+  readonly #owners = new Map<string, Set<AgentView>>();
+  readonly #extraFullBackupCounts = new Map<AgentView, number>();
 
   constructor(private readonly world: World) {
     this.#retention = new RetentionChecks(world);
   }
 
-  wrote(agent: AgentFacts, name: string): void {
+  wrote(agent: AgentView, name: string): void {
     const { world } = this;
     this.#ownersOf(name).add(agent);
     const backup = world.ledger.recordBlob(agent, name, world.time.now());
@@ -36,12 +36,12 @@ export class Observer implements AgentObserver {
     checkFullBackup(world, agent, backup);
   }
 
-  refusedWrite(agent: AgentFacts): void {
+  refusedWrite(agent: AgentView): void {
     this.#retention.expectRemoval(agent, "a full target is pruned");
   }
 
   logged(
-    agent: AgentFacts,
+    agent: AgentView,
     message: string,
     fields: { readonly because?: string; readonly backups?: readonly string[] } = {},
   ): void {
@@ -52,7 +52,7 @@ export class Observer implements AgentObserver {
     if (message.startsWith("the cluster was rolled back")) checkRollbackWarning(this.world, agent);
   }
 
-  deleting(agent: AgentFacts, name: string): void {
+  deleting(agent: AgentView, name: string): void {
     const { id = "", part } = partsOfName(name) ?? {};
     if (part === "manifest") {
       this.world.trace(`  ${agent.name} deletes ${id}`);
@@ -63,7 +63,7 @@ export class Observer implements AgentObserver {
   }
 
   /** Excuses the extra full backup that an agent makes for each other history that it finds still active. */
-  #onForeignHistoryBackup(agent: AgentFacts): void {
+  #onForeignHistoryBackup(agent: AgentView): void {
     const { world } = this;
     const count = (this.#extraFullBackupCounts.get(agent) ?? 0) + 1;
     this.#extraFullBackupCounts.set(agent, count);
@@ -71,7 +71,7 @@ export class Observer implements AgentObserver {
       world.disturb();
   }
 
-  #ownersOf(name: string): Set<AgentFacts> {
+  #ownersOf(name: string): Set<AgentView> {
     const { id = "" } = partsOfName(name) ?? {};
     if (!this.#owners.has(id)) this.#owners.set(id, new Set());
     return this.#owners.get(id)!;

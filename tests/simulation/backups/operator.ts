@@ -17,7 +17,7 @@ import type { Clock } from "@quorate/base";
 import { AccessChoiceError, chooseAccess, type AccessSide } from "@quorate/restore";
 import { judgeInitialPlan } from "../../../services/raft-node/src/startup/restore/later-backups";
 import { CLUSTER } from "./members";
-import type { SiteFacts } from "./participants";
+import type { SiteView } from "./participants";
 import { replay, trueAccessOf } from "./rows";
 import type { Target } from "./target";
 import type { Data } from "./truth";
@@ -35,7 +35,7 @@ export interface Means {
   readonly target: Target;
   readonly key: BackupKey | undefined;
   /** The site on whose first member the commands run. */
-  readonly site?: SiteFacts | undefined;
+  readonly site?: SiteView | undefined;
   /** Of the agent of that site, if the commands ask it. */
   readonly status?: AgentStatus | undefined;
 }
@@ -74,7 +74,7 @@ export class Operator {
   }
 
   /** The same target and key, on another machine. */
-  at(site: SiteFacts, status?: AgentStatus): Operator {
+  at(site: SiteView, status?: AgentStatus): Operator {
     const { target, key } = this.means;
     return new Operator(this.world, { target, key, site, status }, this.repository);
   }

@@ -13,7 +13,7 @@ export interface AgentSettings {
 }
 
 /** The read-only view of a `Site` that the checks use. */
-export interface SiteFacts {
+export interface SiteView {
   readonly name: string;
   readonly life: Life;
   readonly lives: readonly { readonly life: Life; readonly at: number }[];
@@ -29,18 +29,18 @@ export interface SiteFacts {
 }
 
 /** The read-only view of an `AgentProcess` that the checks use. */
-export interface AgentFacts {
+export interface AgentView {
   readonly id: string;
   readonly name: string;
-  readonly site: SiteFacts;
+  readonly site: SiteView;
   readonly settings: AgentSettings;
   readonly access: { readonly listedAt: number };
 }
 
 /** Is notified of what an agent does. `name` is the name of a blob. */
 export interface AgentObserver {
-  wrote(agent: AgentFacts, name: string): void;
-  refusedWrite(agent: AgentFacts): void;
-  deleting(agent: AgentFacts, name: string): void;
-  logged(agent: AgentFacts, message: string, fields?: object): void;
+  wrote(agent: AgentView, name: string): void;
+  refusedWrite(agent: AgentView): void;
+  deleting(agent: AgentView, name: string): void;
+  logged(agent: AgentView, message: string, fields?: object): void;
 }

@@ -1,7 +1,7 @@
 /** An agent removes only backups of its own history, breaks no chain, and never removes the last one. */
 import { partsOfName } from "@quorate/backup";
 import { supersedes } from "@quorate/lineage";
-import type { AgentFacts } from "./participants";
+import type { AgentView } from "./participants";
 import { blobOf, isMerged, newestRevisionOf, restorableOf, type TrueBackup } from "./ledger";
 import { directoryOf } from "./target";
 import type { Life } from "./truth";
@@ -13,7 +13,7 @@ const NEXT_REMOVAL_MS = 10 * SECOND;
 const MERGED_MS = 30 * SECOND;
 
 /** @param isOwner The agent has written this blob, or has deleted its manifest. */
-export function checkDeletion(world: World, agent: AgentFacts, name: string, isOwner: boolean): void {
+export function checkDeletion(world: World, agent: AgentView, name: string, isOwner: boolean): void {
   const { target, ledger } = world;
   const { id, part } = partsOfName(name) ?? {};
   // The marker blobs in a directory of segments contain no data. If they are deleted too early, a restore shows it.
@@ -30,7 +30,7 @@ export function checkDeletion(world: World, agent: AgentFacts, name: string, isO
     world.report(`${agent.name} deletes ${name}, which another agent may still be writing`);
 }
 
-function checkRemoval(world: World, agent: AgentFacts, backup: TrueBackup): void {
+function checkRemoval(world: World, agent: AgentView, backup: TrueBackup): void {
   const { name, site, access } = agent;
   const { usable, stored } = world.ledger;
   const now = world.time.now();

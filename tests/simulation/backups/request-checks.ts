@@ -1,11 +1,11 @@
 /** If `quorate backup now` exits with 0, its backup holds every write that was acknowledged before it began. */
 import type { BackupNotice } from "@quorate/backup-agent";
-import type { SiteFacts } from "./participants";
+import type { SiteView } from "./participants";
 import { isSameData, type State } from "./truth";
 import type { World } from "./world";
 
 /** @param stateAtStart The cluster's state when the command began. */
-export function checkRequested(world: World, site: SiteFacts, stateAtStart: State, notice: BackupNotice): void {
+export function checkRequested(world: World, site: SiteView, stateAtStart: State, notice: BackupNotice): void {
   if (notice.kind === "progress") return;
   if (notice.kind === "failed" || notice.hasLeader === false) return world.count("backup now fails");
   // The data were replaced meanwhile, and the writes with them.

@@ -5,7 +5,7 @@ import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { checkExact } from "./exactness-checks";
 import { isMerged, newestRevisionOf, restorableOf, type TrueBackup } from "./ledger";
 import { describe, Operator, sidesIn, type Outcome, type Restored } from "./operator";
-import type { SiteFacts } from "./participants";
+import type { SiteView } from "./participants";
 import { SECOND } from "./times";
 import { Violation } from "./violation";
 
@@ -26,7 +26,7 @@ interface CommandResult {
 /** @param defaultOperator The operator who has the agents' target and key. */
 export async function checkRestores(
   defaultOperator: Operator,
-  statuses: ReadonlyMap<SiteFacts, AgentStatus | undefined>,
+  statuses: ReadonlyMap<SiteView, AgentStatus | undefined>,
 ): Promise<void> {
   const { world } = defaultOperator;
   const { ledger, checkPrng: prng } = world;

@@ -1,6 +1,6 @@
 import { byAge } from "../../../libs/backup/src/backup-order";
 import { planRetention } from "../../../libs/backup/src/retention";
-import type { AgentFacts } from "./participants";
+import type { AgentView } from "./participants";
 import { blobOf, isMerged } from "./ledger";
 import { SECOND } from "./times";
 import type { World } from "./world";
@@ -10,13 +10,13 @@ const REMOVAL_MS = 90 * SECOND;
 
 /** Checks that, in an intact target with one history, an agent removes what its retention policy drops, and nothing else. */
 export class RetentionChecks {
-  readonly #waiting = new Set<AgentFacts>();
+  readonly #waiting = new Set<AgentView>();
   /** What each agent's policy has dropped at some time. */
-  readonly #planned = new Map<AgentFacts, Set<string>>();
+  readonly #planned = new Map<AgentView, Set<string>>();
 
   constructor(private readonly world: World) {}
 
-  checkExpired(agent: AgentFacts, id: string): void {
+  checkExpired(agent: AgentView, id: string): void {
     const { world } = this;
     // The agent has decided after its last listing.
     if (world.disturbedAt >= agent.access.listedAt) return;
@@ -31,7 +31,7 @@ export class RetentionChecks {
   }
 
   /** Checks that the backups which have expired by now are removed soon, unless a fault comes in between. */
-  expectRemoval(agent: AgentFacts, guarantee: string): void {
+  expectRemoval(agent: AgentView, guarantee: string): void {
     const { world } = this;
     const { time, target } = world;
     const expired = this.#waiting.has(agent) ? [] : (this.#expired(agent) ?? []);
@@ -56,7 +56,7 @@ export class RetentionChecks {
   }
 
   /** @returns `undefined` if the target has corruption, or backups of other histories. */
-  #expired({ site, settings }: AgentFacts): string[] | undefined {
+  #expired({ site, settings }: AgentView): string[] | undefined {
     const { ledger } = this.world;
     const { stored } = ledger;
     if (!ledger.isSound || stored.some(({ state }) => state.life !== site.life)) return undefined;

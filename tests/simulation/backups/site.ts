@@ -7,7 +7,7 @@ import { ScriptedMemory } from "../../../services/backup-agent/testing/scripted-
 import { withReport, type KnownBackups } from "../../../services/raft-node/src/disaster/known-sources";
 import { AgentProcess } from "./agent-process";
 import { CLUSTER, serveMember, SUBJECTS, type MemberViews } from "./members";
-import type { AgentSettings, SiteFacts } from "./participants";
+import type { AgentSettings, SiteView } from "./participants";
 import { checkRequested } from "./request-checks";
 import type { Target } from "./target";
 import type { Life, State } from "./truth";
@@ -16,7 +16,7 @@ import type { World } from "./world";
 const THREE_MEMBER_IDS = [1n, 2n, 3n] as bigint[] as MemberId[];
 
 /** The machines of one cluster, with their own brokers and agents. Accidents give them other data. */
-export class Site implements MemberViews, SiteFacts {
+export class Site implements MemberViews, SiteView {
   readonly name: string;
   readonly network: MemoryNetwork;
   readonly members: readonly MemberId[];

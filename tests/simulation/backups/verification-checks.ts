@@ -1,7 +1,7 @@
 /** An agent's verification passes only backups that can be restored, and fails only for a reason. */
 import type { scratchHash } from "@quorate/restore";
 import { blobOf } from "./ledger";
-import type { AgentFacts } from "./participants";
+import type { AgentView } from "./participants";
 import { replay } from "./rows";
 import { CALM_MS } from "./times";
 import { Violation } from "./violation";
@@ -23,7 +23,7 @@ export async function scratchRestore(
 }
 
 /** @param ids The chain that has passed. */
-export function checkVerified(world: World, { name }: AgentFacts, ids: readonly string[]): void {
+export function checkVerified(world: World, { name }: AgentView, ids: readonly string[]): void {
   world.count("a verification passes");
   const corruptId = ids.find((id) => {
     const rottedAt = world.target.blobs.get(blobOf(world.ledger.backups.get(id)!, "data"))?.rottedAt;
@@ -33,7 +33,7 @@ export function checkVerified(world: World, { name }: AgentFacts, ids: readonly 
   if (corruptId !== undefined) world.report(`${name} passes the rotten backup ${corruptId}`);
 }
 
-export function checkFailedVerification(world: World, { name, site }: AgentFacts): void {
+export function checkFailedVerification(world: World, { name, site }: AgentView): void {
   world.count("a verification fails");
   const isTargetHealthy = world.ledger.isSound && world.corruptAt === -Infinity && world.target.outage === undefined;
   if (isTargetHealthy && site.partition === undefined && world.calmMs > CALM_MS / 2)

@@ -1,7 +1,7 @@
 import type { BackupKey } from "@quorate/backup";
 import { everyBeat, randomChance, randomPick, seededPrng, VirtualTime, type Prng } from "@quorate/base";
 import { Ledger } from "./ledger";
-import type { AgentObserver, SiteFacts } from "./participants";
+import type { AgentObserver, SiteView } from "./participants";
 import { Target } from "./target";
 import { SECOND } from "./times";
 import { EMPTY, type Life, type Write } from "./truth";
@@ -12,7 +12,7 @@ export type Trace = (line: string, details?: object) => void;
 const FIRST_DATE = Date.UTC(2026, 10, 23, 12);
 
 /** The state of one seed of the backup simulation: the clusters, their target, and time. */
-export class World<Site extends SiteFacts = SiteFacts> {
+export class World<Site extends SiteView = SiteView> {
   readonly prng: Prng;
   /** The random stream for the choices of checks. It is separate, so that a new check doesn't change what happens in a seed. */
   readonly checkPrng: Prng;

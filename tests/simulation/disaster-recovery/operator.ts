@@ -6,7 +6,7 @@ import {
   planRecovery,
   type RecoveryIntent,
   type Plan,
-  type RecoveryFacts,
+  type RecoveryInput,
   type RecoveryDirectory,
   type RecoveryRefusal,
   type RecoveryStep,
@@ -147,7 +147,7 @@ export class Operator {
     const { world } = this;
     const options = { keep, bumpRevision: Math.floor(world.now) % 2 === 0 ? 1e9 : undefined };
     const revisionAfter = (newest: number): number => revisionAfterFailover(newest, world.now);
-    let progress: Pick<RecoveryFacts, "responses" | "confirmed"> = { responses: {} };
+    let progress: Pick<RecoveryInput, "responses" | "confirmed"> = { responses: {} };
     for (;;) {
       const step: RecoveryStep = planRecovery({
         ...progress,

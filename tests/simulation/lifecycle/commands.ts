@@ -17,7 +17,7 @@ export function doctor(queried: Node): Problem[] {
   const acknowledging = queried.leader?.acknowledging();
   const overviews = members.map(({ id, name, peerUrls, clientUrls, site, standing }): MemberOverview => {
     const node = [queried, ...queried.peers()].find((candidate) => candidate.id === id);
-    const state = sampleState({ otherCluster: node?.machine.otherCluster, witness: node?.witness?.facts });
+    const state = sampleState({ otherCluster: node?.machine.otherCluster, witness: node?.witness?.report });
     return {
       ...{
         id: hexId(id),

@@ -1,4 +1,4 @@
-import { ACTIVE_RECORD, BACKUP, lineageOf, recordedFacts, type FoundData } from "@quorate/lifecycle";
+import { ACTIVE_RECORD, BACKUP, lineageOf, copyFieldsFromRecord, type FoundData } from "@quorate/lifecycle";
 import { appliedOf, endOf, lastOf, type Data, type Disk, type Holder } from "./data";
 import type { Node } from "./node";
 
@@ -50,7 +50,7 @@ export function foundIn({ name, disk, kind }: Holder, visibility: Sight): FoundD
     .slice(visibility === "whole" ? 0 : -KEPT_REVISIONS)
     .map(({ write }) => write.toString(2).length);
   return {
-    ...{ ...description, ...recordedFacts(record, data.clusterId), revision },
+    ...{ ...description, ...copyFieldsFromRecord(record, data.clusterId), revision },
     ...(kind === undefined ? { memberId } : { quarantined: { directory: name, name, cluster: "" } }),
     changes: { fromRevision: revision + 1 - hashes.length, hashes },
   };

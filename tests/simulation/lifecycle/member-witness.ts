@@ -14,7 +14,7 @@ import { CLUSTER_VERSION_MAX, isOldVersion, type MembershipChange } from "@quora
 import { forbiddingEntry, NOTE_INTERVAL_MS, type StoredObject } from "@quorate/witness";
 import { Witness } from "../../../libs/raft/src/member/witness";
 import type { Seen } from "../../../services/raft-node/src/witness/witness-answers";
-import { witnessFactsOf } from "../../../services/raft-node/src/witness/witness-facts";
+import { computeWitnessStatus } from "../../../services/raft-node/src/witness/witness-facts";
 import { mayDeleteFormerObjects, planWitness } from "../../../services/raft-node/src/witness/witness-rules";
 import { STORES } from "../simulated-witness";
 import type { Chronicle } from "./chronicle";
@@ -62,11 +62,11 @@ export class MemberWitness {
     return appliedOf(this.member.data).membership.witness?.address ?? STORES[0];
   }
 
-  get facts(): WitnessFacts | undefined {
+  get report(): WitnessFacts | undefined {
     const { address, configuration, member } = this;
     if (address === "" || !isVoter(configuration, member.id)) return undefined;
     const leading = member.leader === member ? this.#status : undefined;
-    return witnessFactsOf({
+    return computeWitnessStatus({
       address,
       configuration,
       hasLeader: member.leader !== undefined,

@@ -10,7 +10,7 @@ import {
   type OtherCluster,
   type RetirementCause,
   type Review,
-  type RunningFacts,
+  type ReviewInput,
   type SideReport,
   type Verdict,
 } from "@quorate/lifecycle";
@@ -123,7 +123,7 @@ export class Node {
   get notice(): Notice {
     const { id: sender, lineage, machine, data, leader } = this;
     const { name, lastReview, flags, disk } = machine;
-    const writes = { isUnused: this.isUnused } as RunningFacts["writes"];
+    const writes = { isUnused: this.isUnused } as ReviewInput["writes"];
     const surroundings = surroundingsOf({ writes, record: disk.record }, lastReview);
     return {
       sender,

@@ -12,7 +12,7 @@ import {
   type NewClusterPlan,
   type Plan,
   type RecoveryDirectory,
-  type RecoveryFacts,
+  type RecoveryInput,
   type RecoveryOptions,
   type RecoveryQuestion,
   type RecoveryRefusal,
@@ -37,7 +37,7 @@ const UNREAD_BACKUP = { name: BACKUP, why: "its store is down", need: "Make the 
 
 /** One run of `quorate recover`. It pauses where the command waits, so that accidents can happen meanwhile. */
 export class RecoverCommand {
-  #progress: Pick<RecoveryFacts, "responses" | "confirmed"> = { responses: {} };
+  #progress: Pick<RecoveryInput, "responses" | "confirmed"> = { responses: {} };
   readonly #copiesBySurvey = new Map<Survey, CopiesByDescription>();
   /** The question that is answered after the pause. */
   #delayedQuestion: RecoveryQuestion | undefined;

@@ -30,7 +30,7 @@ export interface Take {
   readonly traceparent?: string | undefined;
 }
 
-export interface EndingFacts {
+export interface TakeOutcomeInput {
   readonly keys: QueueKeys;
   readonly attemptsMax: number;
   /** The current time, in milliseconds since 1970. */
@@ -60,7 +60,7 @@ export function writesFor(
   outcome: Ending,
   take: Take,
   jobKeys: JobKeys,
-  input: EndingFacts,
+  input: TakeOutcomeInput,
 ): EndingWrites | undefined {
   const { jobs: job, ready, taken } = jobKeys;
   const { keys, attemptsMax, now, isFrugal } = input;
@@ -120,7 +120,7 @@ function planRevival(
   take: Take,
   isClose: boolean | undefined,
   { dead, causes }: JobKeys,
-  { keys, isFrugal }: EndingFacts,
+  { keys, isFrugal }: TakeOutcomeInput,
 ): EndingWrites | undefined {
   const cause = dead && causeOf(dead, causes);
   const updated = cause?.excused && withExcuse(cause.excused, take, isClose);

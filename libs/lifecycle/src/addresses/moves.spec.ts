@@ -1,7 +1,7 @@
-import { activeWith, effectsOf, NO_EFFECT, reviewed, runningFactsOf } from "../../testing/running-member";
+import { activeWith, effectsOf, NO_EFFECT, reviewed, createReviewInput } from "../../testing/running-member";
 import {
   advised,
-  factsOf,
+  createStartInput,
   FLAGS,
   greeting,
   IDENTITY,
@@ -10,14 +10,14 @@ import {
   next,
   usedWith,
 } from "../../testing/starting-member";
-import type { Greeting, Notice, RunningFacts } from "../facts";
+import type { Greeting, Notice, ReviewInput } from "../facts";
 import { observe } from "../observations";
 import type { Vacated } from "../record";
 import { leftUrls, mergeVacated, recordAfterMove, stillVacated } from "./moves";
 
 const own = (...urls: string[]) => urls.map((url) => ({ memberId: 1n, url }));
 const moving = (from: string[], to: string[], vacated = own()) =>
-  factsOf({ peerUrls: to }, usedWith({ addresses: { own: from, vacated } }));
+  createStartInput({ peerUrls: to }, usedWith({ addresses: { own: from, vacated } }));
 
 describe("a starting member", () => {
   it("has left the addresses that neither it nor another member has now", () => {
@@ -74,7 +74,7 @@ describe("a running member", () => {
   const notices = [{ ...LEADER, peerUrls: ["other", "m2"] }];
   const flags = { ...FLAGS, peerUrls: ["new"], givenPeers: [] };
 
-  it.each<[string, Partial<RunningFacts>, boolean]>([
+  it.each<[string, Partial<ReviewInput>, boolean]>([
     ["all members are where the list says", { heard: { notices } }, false],
     [
       "its flags still name the address",
@@ -92,7 +92,7 @@ describe("a running member", () => {
     ],
   ])("knows whether a move is over if %s", (_, more, isKept) => {
     const record = activeWith({ vacated: own("http://old") });
-    const facts = runningFactsOf({ flags, members, record, lineage: LINEAGE, ...more });
+    const facts = createReviewInput({ flags, members, record, lineage: LINEAGE, ...more });
     expect(stillVacated(facts, observe(facts))).toEqual(isKept ? own("http://old") : []);
   });
 });
@@ -112,7 +112,7 @@ describe("a running member that has moved", () => {
     peerUrls: [url],
     vacated,
   });
-  const moved = (heard: RunningFacts["heard"], more: Partial<RunningFacts> = {}) =>
+  const moved = (heard: ReviewInput["heard"], more: Partial<ReviewInput> = {}) =>
     reviewed({ record: activeWith({ vacated: [mine] }), members, heard, ...more });
   const changed = (...vacated: Vacated[]) => ({
     changes: [{ kind: "set-addresses", addresses: { vacated } }],

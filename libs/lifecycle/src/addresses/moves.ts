@@ -14,7 +14,7 @@
  *
  * A clone doesn't stop when it finds its original. It may be the cluster that people use, after a move by copying.
  */
-import type { Facts, RunningMember } from "../facts";
+import type { StartInput, RunningMember } from "../facts";
 import { lastListenedUrls, type Observations, type AddressAnnouncement } from "../observations";
 import { vacatedUrls, withAddresses, type Identity, type MemberRecord, type Vacated } from "../record";
 
@@ -22,7 +22,7 @@ import { vacatedUrls, withAddresses, type Identity, type MemberRecord, type Vaca
 const VACATED_MAX = 8;
 
 /** Returns the record with the vacated addresses brought up to date, if the member has moved since its last start. A starting member must write it before it connects to any peer. */
-export function recordAfterMove(input: Facts, identity: Identity): MemberRecord | undefined {
+export function recordAfterMove(input: StartInput, identity: Identity): MemberRecord | undefined {
   const { record } = input.directory;
   const { vacated = [] } = record.addresses;
   const knownVacated = vacatedUrls(record.addresses);
@@ -36,7 +36,7 @@ export function recordAfterMove(input: Facts, identity: Identity): MemberRecord 
 }
 
 /** Returns the peer URLs of the member's last start that it no longer has, and that no peer has taken. */
-export function leftUrls(input: Facts, { peers }: Identity): string[] {
+export function leftUrls(input: StartInput, { peers }: Identity): string[] {
   const { peerUrls } = input.flags;
   // This member runs at a peer's address, so the other members will connect to it whatever it does itself.
   if (peerUrls.some((url) => peers.includes(url))) return [];

@@ -13,7 +13,7 @@ import {
   says,
   UNUSED,
 } from "../../testing/starting-member";
-import type { QueryResponses, Facts, Flags } from "../facts";
+import type { QueryResponses, StartInput, Flags } from "../facts";
 import { NO_RECORD } from "../record";
 
 describe("the only initial member", () => {
@@ -21,7 +21,7 @@ describe("the only initial member", () => {
     expect(next({}, EMPTY)).toMatchObject({ record: { agreement: { clusterId: 8n } } });
   });
 
-  it.each<[string, Partial<Flags>, Partial<QueryResponses>, Partial<Facts>]>([
+  it.each<[string, Partial<Flags>, Partial<QueryResponses>, Partial<StartInput>]>([
     ["others may still call", { callWaitMs: 3500 }, {}, {}],
     ["it hears a member", {}, { notices: [{ ...LEADER, leader: undefined }] }, {}],
     ["it has heard a member before", {}, {}, { met: ["m2"] }],

@@ -1,5 +1,5 @@
 import { lineageMarkOf } from "@quorate/lineage";
-import type { QueriedInitialMember, Facts, Notice } from "../facts";
+import type { QueriedInitialMember, StartInput, Notice } from "../facts";
 import { firstRun, joinAsLateInitialMember, type ClusterHasRun } from "../join";
 import { isAtBootstrapBrokers } from "../observations";
 import type { Agreement } from "../record";
@@ -8,7 +8,7 @@ import { decideBootstrap, type BootstrapDecision } from "./agreement";
 import { checkTarget } from "./backup-target";
 
 /** Decides for an initial member with an empty directory. It begins a cluster only if every initial member is empty, and there is no sign of an earlier one. */
-export function bootstrap(input: Facts): Step {
+export function bootstrap(input: StartInput): Step {
   const { flags, directory, heard: responses, drawn: randomIds } = input;
   const { record } = directory;
   const { directoryId, agreement } = record;
@@ -47,7 +47,7 @@ export function bootstrap(input: Facts): Step {
 }
 
 /** Waits for incoming connections before this member reports that it is empty. Members that joined later may have the data that all initial members have lost. The flags don't name them, so only their connection attempts reveal them. A broker dials once a second, and initial members that start together would agree sooner than that. */
-function awaitIncomingConnections(input: Facts): Step | undefined {
+function awaitIncomingConnections(input: StartInput): Step | undefined {
   const { flags, heard: responses, connectedMs } = input;
   if (connectedMs >= flags.callWaitMs || !isAtBootstrapBrokers(input)) return undefined;
   if (responses.notices === undefined) return ask({ about: "notices" });
@@ -56,7 +56,7 @@ function awaitIncomingConnections(input: Facts): Step | undefined {
 
 /** Returns the evidence that the cluster has run before, if there is any. */
 function findEarlierRun(
-  input: Facts,
+  input: StartInput,
   self: bigint,
   decision: BootstrapDecision,
   initialMembers: readonly QueriedInitialMember[],
@@ -77,13 +77,13 @@ function findEarlierRun(
   return { hasLostData: runsElsewhere, copies: membersWithData.map((name) => ({ name, copy: undefined })) };
 }
 
-function storeAgreement({ flags, directory: { record } }: Facts, agreement: Agreement): Step {
+function storeAgreement({ flags, directory: { record } }: StartInput, agreement: Agreement): Step {
   // A cluster id that is derived from the random directory ids is unique already, so its lineage needs no random mark.
   const mark = flags.givenIds && lineageMarkOf(agreement.directories);
   return write({ ...record, agreement, lineage: { clusterId: agreement.clusterId, mark, ancestors: [] } });
 }
 
-function beginAsAgreed(input: Facts, memberId: bigint, { clusterId, hasInitialBackup }: Agreement): Step {
+function beginAsAgreed(input: StartInput, memberId: bigint, { clusterId, hasInitialBackup }: Agreement): Step {
   if (hasInitialBackup !== true) return firstRun(input, { memberId, clusterId, origin: "founder" });
   // The backup is restored only into a directory that the agreement names. So an initial member that loses its disk later heals, and never restores again.
   return input.flags.hasInitialBackup === true

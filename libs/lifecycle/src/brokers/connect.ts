@@ -1,6 +1,6 @@
 // Each function returns the step that connects to the right brokers, or `undefined` if the process is connected to them already.
 import type { Lineage } from "@quorate/lineage";
-import type { Facts, Network } from "../facts";
+import type { StartInput, Network } from "../facts";
 import { greeted, greetingsQuestion, safeUrls } from "../observations";
 import { lineageOf, mayBeClone, vacatedUrls, type Identity } from "../record";
 import { ask, type Step } from "../step";
@@ -10,7 +10,7 @@ export function connectTo(target: Network, current: Network | undefined): Step |
 }
 
 /** Connects a member that knows its cluster to that cluster's brokers. */
-export function connectAs(input: Facts, identity: Identity): Step | undefined {
+export function connectAs(input: StartInput, identity: Identity): Step | undefined {
   const target = networkForMember(input, identity);
   // A possible clone avoids peers that haven't responded. They may respond later, while it waits to be healed, and then it must reconnect.
   const hasGainedPeer = input.network?.avoided?.some(
@@ -20,23 +20,23 @@ export function connectAs(input: Facts, identity: Identity): Step | undefined {
 }
 
 /** Connects a member at a new address. It first finds out who answers, because it must not call its original. */
-export function connectAsPossibleClone(input: Facts, identity: Identity): Step | undefined {
+export function connectAsPossibleClone(input: StartInput, identity: Identity): Step | undefined {
   if (input.heard.greetings === undefined) return ask(greetingsQuestion(input, identity));
   return connectAs(input, identity);
 }
 
 /** Connects a member that `--force-new-cluster` gives this new identity. */
-export function connectAsForced(input: Facts, identity: Identity): Step | undefined {
+export function connectAsForced(input: StartInput, identity: Identity): Step | undefined {
   return connectTo(networkForMember(input, identity), input.network);
 }
 
 /** Connects a member that takes over from etcd. */
-export function connectForTakeover({ network }: Facts, { cluster, peers }: Identity): Step | undefined {
+export function connectForTakeover({ network }: StartInput, { cluster, peers }: Identity): Step | undefined {
   return connectTo({ cluster, brokerCluster: cluster, ancestors: [], peers }, network);
 }
 
 /** Reconfigures the embedded broker of a new member with what the member has learned from its peers: ancestors, and addresses to avoid. */
-export function updateOwnBroker({ flags, directory, network }: Facts, { ancestors }: Lineage): Step | undefined {
+export function updateOwnBroker({ flags, directory, network }: StartInput, { ancestors }: Lineage): Step | undefined {
   if (!flags.hasOwnBroker || network === undefined) return undefined;
   // A member that found its cluster through an incoming connection didn't know the ancestors then. Its broker must announce them to returning members.
   if (network.ancestors.length === 0 && ancestors.length > 0)
@@ -49,7 +49,7 @@ export function updateOwnBroker({ flags, directory, network }: Facts, { ancestor
   return { kind: "connect", network: { ...network, avoided: [...blockedUrls, ...originals] } };
 }
 
-function networkForMember({ flags, directory: { record }, heard: responses }: Facts, identity: Identity): Network {
+function networkForMember({ flags, directory: { record }, heard: responses }: StartInput, identity: Identity): Network {
   const { cluster, clusterId } = identity;
   const { addresses } = record;
   const brokerCluster = flags.brokersOf(cluster, clusterId);

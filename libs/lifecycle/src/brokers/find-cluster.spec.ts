@@ -4,7 +4,7 @@ import {
   DRAWS_NEW_ID,
   EMPTY,
   emptyWith,
-  factsOf,
+  createStartInput,
   FOLLOWER,
   greeting,
   JOINING,
@@ -16,7 +16,7 @@ import {
   withAdvice,
   type Heard,
 } from "../../testing/starting-member";
-import type { Facts, Flags, Network } from "../facts";
+import type { StartInput, Flags, Network } from "../facts";
 import { NO_RECORD, type MemberRecord } from "../record";
 import { findCluster } from "./find-cluster";
 
@@ -25,7 +25,7 @@ const FORCED = { cluster: "c", brokerCluster: "c~7" };
 const RECOVERED = { cluster: "c", brokerCluster: "c~9", ancestors: [{ clusterId: 8n }] };
 const OTHER = { cluster: "d", brokerCluster: "d" };
 const silent = (name: string, isFinal = false) => ({ url: `http://${name}`, problem: "down", isFinal });
-const on = (brokers: Partial<Network> = {}): Partial<Facts> => ({
+const on = (brokers: Partial<Network> = {}): Partial<StartInput> => ({
   network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: [], ...brokers },
 });
 const connects = (brokerCluster: string, more = {}) => ({
@@ -38,10 +38,10 @@ function find(
   flags: Partial<Flags>,
   heard: Heard = {},
   record: Partial<MemberRecord> = {},
-  more: Partial<Facts> = {},
+  more: Partial<StartInput> = {},
 ) {
   return findCluster(
-    factsOf({ givenPeers: PEERS, ...flags }, emptyWith(record), heard, { ...OFFLINE, ...more }),
+    createStartInput({ givenPeers: PEERS, ...flags }, emptyWith(record), heard, { ...OFFLINE, ...more }),
   );
 }
 

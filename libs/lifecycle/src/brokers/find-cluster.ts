@@ -8,14 +8,14 @@
  * Each exported function returns `undefined` once the member is where it belongs.
  */
 import { orderedAt, type RecoveryId } from "@quorate/lineage";
-import type { BrokerName, Facts, Greeting, Network, NoGreeting } from "../facts";
+import type { BrokerName, StartInput, Greeting, Network, NoGreeting } from "../facts";
 import { clusterIdIn, greeted } from "../observations";
 import { hasAskedForId, withAddresses } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";
 import { connectTo } from "./connect";
 
 /** Finds the brokers for a member that has no data. */
-export function findCluster(input: Facts): Step | undefined {
+export function findCluster(input: StartInput): Step | undefined {
   const { flags, directory, network } = input;
   const { agreement, addresses, membership } = directory.record;
   if (!flags.hasOwnBroker) {
@@ -29,13 +29,13 @@ export function findCluster(input: Facts): Step | undefined {
 }
 
 /** Finds the brokers for a member whose data are retired because it must join another cluster. */
-export function findClusterToRejoin(input: Facts): Step | undefined {
+export function findClusterToRejoin(input: StartInput): Step | undefined {
   if (!input.flags.hasOwnBroker) return connectTo(bootstrapNetwork(input), input.network);
   return searchPeers(withoutCancelledBrokers(input), input.directory.record.addresses.rejoin ?? []);
 }
 
 /** Waits until a member of the cluster shows up on shared brokers. No member listens at the addresses of `--join` then, so the cluster can be found only by its name. */
-function awaitAtSharedBrokers({ flags, heard: { notices }, elapsedMs }: Facts): Step | undefined {
+function awaitAtSharedBrokers({ flags, heard: { notices }, elapsedMs }: StartInput): Step | undefined {
   if (notices === undefined) return ask({ about: "notices" });
   if (notices.length === 0)
     return elapsedMs < flags.joinWaitMs ? wait() : refuse({ kind: "brokers-unanswered" });
@@ -50,7 +50,7 @@ function awaitAtSharedBrokers({ flags, heard: { notices }, elapsedMs }: Facts): 
  *
  * @param rejoinUrls The peer URLs of a recovered cluster that the member must join, or of the predecessor that it goes back to.
  */
-function searchPeers(input: Facts, rejoinUrls: readonly string[] | undefined): Step | undefined {
+function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefined): Step | undefined {
   const { flags, directory, heard: responses, network } = input;
   const urls = [...(rejoinUrls ?? []), ...flags.givenPeers];
   const isRejoining = rejoinUrls !== undefined;
@@ -86,7 +86,7 @@ function searchPeers(input: Facts, rejoinUrls: readonly string[] | undefined): S
 }
 
 /** Connects a joining member. It learns the cluster's name from the first address at which a member responds, or else from a cluster that dials it. */
-function findClusterToJoin(input: Facts, urls: readonly string[], isRejoining: boolean): Step {
+function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoining: boolean): Step {
   const { flags, heard: responses, elapsedMs } = input;
   if (responses.greetings === undefined) return ask({ about: "greetings", urls, purpose: "join" });
   const token = flags.givenCluster;
@@ -112,7 +112,7 @@ function findClusterToJoin(input: Facts, urls: readonly string[], isRejoining: b
 }
 
 /** Waits until a member of `--initial-cluster` reports the name of its cluster. If the members report different names, the one that equals `--initial-cluster-token` wins, or else the most frequent one. */
-function findViaInitialCluster({ flags, heard: responses }: Facts, urls: readonly string[]): Step {
+function findViaInitialCluster({ flags, heard: responses }: StartInput, urls: readonly string[]): Step {
   if (responses.greetings === undefined) return ask({ about: "greetings", urls, purpose: "find" });
   const servers = greeted(responses.greetings);
   const weight = ({ cluster, brokerCluster }: Greeting): number =>
@@ -124,7 +124,7 @@ function findViaInitialCluster({ flags, heard: responses }: Facts, urls: readonl
 }
 
 /** Sends a member that waits to join a recovered cluster back to the predecessor. That happens if the predecessor has outlived the recovered cluster, and no member of the recovered cluster runs any more. */
-function leaveCancelledRecovery(input: Facts, current: Network, urls: readonly string[]): Step | undefined {
+function leaveCancelledRecovery(input: StartInput, current: Network, urls: readonly string[]): Step | undefined {
   const { flags, directory, heard: responses } = input;
   const servers = greeted(responses.greetings).filter(({ cluster }) => cluster === current.cluster);
   if (isCancelled(current, input))
@@ -145,7 +145,7 @@ function leaveCancelledRecovery(input: Facts, current: Network, urls: readonly s
 }
 
 /** Returns the input without the brokers of a cancelled recovery. Members that wait at those brokers look like a newer cluster, and would keep each other there. */
-function withoutCancelledBrokers(input: Facts): Facts {
+function withoutCancelledBrokers(input: StartInput): StartInput {
   const { heard: responses } = input;
   if (cancelledRecovery(input) === undefined) return input;
   const greetings = responses.greetings?.filter((probe) => "problem" in probe || !isCancelled(probe, input));
@@ -153,13 +153,13 @@ function withoutCancelledBrokers(input: Facts): Facts {
   return { ...input, heard: { ...responses, ...(greetings && { greetings }), ...(callers && { callers }) } };
 }
 
-function isCancelled(brokers: BrokerIdentity, input: Facts): boolean {
+function isCancelled(brokers: BrokerIdentity, input: StartInput): boolean {
   const cancelled = cancelledRecovery(input);
   if (cancelled === undefined || clusterIdIn(brokers) !== cancelled.clusterId) return false;
   return orderedAt({ ancestors: [], ...brokers }) <= cancelled.orderedAt;
 }
 
-function cancelledRecovery({ directory: { record } }: Facts): RecoveryId | undefined {
+function cancelledRecovery({ directory: { record } }: StartInput): RecoveryId | undefined {
   return record.cancellation.state === "cancelled" ? record.cancellation.recovery : undefined;
 }
 
@@ -184,6 +184,6 @@ function toNetwork({ cluster, brokerCluster, ancestors = [] }: BrokerIdentity, p
 }
 
 /** Returns the brokers of the cluster that the flags would bootstrap. */
-function bootstrapNetwork({ flags: { cluster } }: Facts): Network {
+function bootstrapNetwork({ flags: { cluster } }: StartInput): Network {
   return toNetwork({ cluster, brokerCluster: cluster }, []);
 }

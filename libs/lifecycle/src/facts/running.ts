@@ -26,7 +26,7 @@ export interface RunningMember {
 }
 
 /** Everything on which one review of a running member depends. */
-export interface RunningFacts extends RunningMember {
+export interface ReviewInput extends RunningMember {
   /** Whether `quorate recover` has left a recovery intent in the directory. */
   readonly hasOrder?: boolean;
   /** Whether a clone of this member's cluster has dialed it lately, to announce that it exists. */

@@ -5,7 +5,7 @@ import type { BrokerName } from "./messages";
 import type { QueryResponses } from "./questions";
 
 /** Everything on which the next step of a starting member depends. */
-export interface Facts {
+export interface StartInput {
   readonly flags: Flags;
   readonly directory: DiskState;
   /** The responses to the queries of this round. A missing response has not been requested yet. */

@@ -5,7 +5,7 @@ import {
   DRAWS_NEW_ID,
   EMPTY,
   emptyWith,
-  factsOf,
+  createStartInput,
   IDENTITY,
   JOINING,
   LEADER,
@@ -18,7 +18,7 @@ import {
   withAdvice,
   type Heard,
 } from "../../testing/starting-member";
-import type { Facts, Flags } from "../facts";
+import type { StartInput, Flags } from "../facts";
 import { NO_RECORD, type MemberRecord } from "../record";
 import { requestedRoleOf } from "./admission";
 
@@ -123,7 +123,7 @@ describe("a member that asks for admission", () => {
     });
   });
 
-  it.each<[string, Flags["requestedRole"], Partial<MemberRecord>, Partial<Facts>, string]>([
+  it.each<[string, Flags["requestedRole"], Partial<MemberRecord>, Partial<StartInput>, string]>([
     ["what its flags say", "voter", {}, OFFLINE, "voter"],
     [
       "only its former place from a caller",
@@ -142,7 +142,7 @@ describe("a member that asks for admission", () => {
     ],
     ["no vote as a spare", "spare", { addresses: { rejoin: [] } }, {}, "spare"],
   ])("asks for %s", (_, requestedRole, record, more, role) => {
-    expect(requestedRoleOf(factsOf({ requestedRole }, emptyWith(record), { notices: undefined }, more))).toBe(
+    expect(requestedRoleOf(createStartInput({ requestedRole }, emptyWith(record), { notices: undefined }, more))).toBe(
       role,
     );
   });

@@ -1,5 +1,5 @@
 import type { AdmissionDelay, LeaderRefusal, Unfitness } from "../advice";
-import type { AdmissionRequest, Facts, RequestedRole, Verdict } from "../facts";
+import type { AdmissionRequest, StartInput, RequestedRole, Verdict } from "../facts";
 import { findLeader, isClusterFailedOver, isClusterRecovered, isFromLeader } from "../observations";
 import { hasAskedForId, lineageOf } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";
@@ -12,12 +12,12 @@ export type AdmissionOutcome =
   | { readonly kind: "pending"; readonly step: Step };
 
 /** Whether an empty directory must ask the leader for a new id. It must never bootstrap a cluster, or take an id that it had before. */
-export function needsNewId(input: Facts): boolean {
+export function needsNewId(input: StartInput): boolean {
   return input.flags.mustJoin || hasLeftFormerId(input);
 }
 
 /** Like {@link needsNewId}, but judged only by what is on the disk. */
-export function hasLeftFormerId({ directory: { hasQuarantined, record } }: Facts): boolean {
+export function hasLeftFormerId({ directory: { hasQuarantined, record } }: StartInput): boolean {
   return hasQuarantined === true || hasAskedForId(record.membership) || record.addresses.rejoin !== undefined;
 }
 
@@ -26,7 +26,7 @@ export function hasLeftFormerId({ directory: { hasQuarantined, record } }: Facts
  *
  * @param clusterId The cluster in which a member has run in this directory.
  */
-export function joinUnderNewId(input: Facts, clusterId = input.flags.givenIds?.clusterId): Step {
+export function joinUnderNewId(input: StartInput, clusterId = input.flags.givenIds?.clusterId): Step {
   const { directory, drawn: randomIds } = input;
   const { record } = directory;
   const id = findStoredId(input);
@@ -45,7 +45,7 @@ export function joinUnderNewId(input: Facts, clusterId = input.flags.givenIds?.c
 }
 
 /** Returns the member id that an earlier step has stored in this directory, unless a new one is needed. */
-function findStoredId({ directory: { record }, heard: { admission } }: Facts): bigint | undefined {
+function findStoredId({ directory: { record }, heard: { admission } }: StartInput): bigint | undefined {
   const { membership, directoryId } = record;
   if (membership.state !== "joining" && membership.state !== "admitted") return undefined;
   // An admitted record without a directory id has lost files. So the member may have voted under this id already.
@@ -55,7 +55,7 @@ function findStoredId({ directory: { record }, heard: { admission } }: Facts): b
 }
 
 /** Returns the role for which this member asks the leader. */
-export function requestedRoleOf(input: Facts): RequestedRole {
+export function requestedRoleOf(input: StartInput): RequestedRole {
   const { flags, directory, network } = input;
   const { addresses, membership } = directory.record;
   const isRejoining = addresses.rejoin !== undefined;
@@ -79,7 +79,7 @@ export function requestedRoleOf(input: Facts): RequestedRole {
  * @param dataProblem Why the member gives up the data that it still has, for the log.
  */
 export function askLeader(
-  { heard: responses, directory }: Facts,
+  { heard: responses, directory }: StartInput,
   about: "admission" | "dryRun",
   request: AdmissionRequest,
   dataProblem?: Unfitness,

@@ -1,7 +1,7 @@
 import {
   asks,
   emptyWith,
-  factsOf,
+  createStartInput,
   IDENTITY,
   LEADER,
   LINEAGE,
@@ -9,7 +9,7 @@ import {
   withAdvice,
   type Heard,
 } from "../../testing/starting-member";
-import type { Facts } from "../facts";
+import type { StartInput } from "../facts";
 import type { MemberRecord } from "../record";
 import { firstRun } from "./first-run";
 
@@ -19,7 +19,7 @@ const ANCESTORS = [{ clusterId: 3n }];
 describe("a member before its first run", () => {
   const ids = { memberId: 1n, clusterId: 8n, origin: "joined" } as const;
   const step = (heard: Heard, record: Partial<MemberRecord> = {}, more = {}) =>
-    firstRun(factsOf({}, emptyWith(record), heard, more), ids);
+    firstRun(createStartInput({}, emptyWith(record), heard, more), ids);
   const follower = (mark: number, more = {}) => ({
     ...LEADER,
     sender: 3n,
@@ -69,7 +69,7 @@ describe("a member before its first run", () => {
 
   it("asks nobody for the lineage that it has agreed on, unless it is admitted anew", () => {
     const directory = emptyWith({ agreement: { clusterId: 8n, directories: new Map() } });
-    const facts = factsOf({}, directory, { notices: undefined });
+    const facts = createStartInput({}, directory, { notices: undefined });
     expect(firstRun(facts, ids).kind).toBe("write");
     expect(firstRun(facts, ids, "admitted")).toEqual(asks("notices"));
   });
@@ -83,8 +83,8 @@ describe("a member before its first run", () => {
   it("stops calling such an address if its flags have it", () => {
     const notices = [LEADER, follower(5, { vacated: [{ memberId: 3n, url: "http://a" }] })];
     const { record } = step({ notices }) as { record: MemberRecord };
-    const after = (givenPeers: string[], network: Facts["network"]) =>
-      firstRun(factsOf({ givenPeers }, emptyWith(record), { notices }, { network }), ids);
+    const after = (givenPeers: string[], network: StartInput["network"]) =>
+      firstRun(createStartInput({ givenPeers }, emptyWith(record), { notices }, { network }), ids);
     const avoiding = { ...NETWORK, avoided: ["http://a"] };
     expect(after(["http://a", "http://b"], NETWORK)).toEqual({ kind: "connect", network: avoiding });
     expect(after(["http://a", "http://b"], avoiding).kind).toBe("run");

@@ -1,7 +1,7 @@
 import type { Lineage } from "@quorate/lineage";
 import { mergeVacated } from "../addresses";
 import { updateOwnBroker } from "../brokers";
-import type { Facts, Notice } from "../facts";
+import type { StartInput, Notice } from "../facts";
 import { areRestoredApart, findLeader, isOfCluster } from "../observations";
 import { hasAskedForId, lineageOf, withAddresses, type Identity, type MemberRecord } from "../record";
 import { ask, wait, write, type Step } from "../step";
@@ -13,7 +13,7 @@ type Ids = Pick<Identity, "memberId" | "clusterId" | "origin">;
  *
  * @param idSource "admitted": the leader has just granted the id. "listed": it comes from the initial members, the flags, etcd or the list of members.
  */
-export function firstRun(input: Facts, ids: Ids, idSource: "admitted" | "listed" = "listed"): Step {
+export function firstRun(input: StartInput, ids: Ids, idSource: "admitted" | "listed" = "listed"): Step {
   const { flags, directory } = input;
   const { record } = directory;
   const { identity, membership } = record;
@@ -40,7 +40,7 @@ export function firstRun(input: Facts, ids: Ids, idSource: "admitted" | "listed"
   );
 }
 
-function storeIdentity(input: Facts, ids: Ids, isAdmitted: boolean): Step {
+function storeIdentity(input: StartInput, ids: Ids, isAdmitted: boolean): Step {
   const { flags, directory, heard: responses, network, drawn: randomIds } = input;
   const { record } = directory;
   const { memberId, clusterId } = ids;

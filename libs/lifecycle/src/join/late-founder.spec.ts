@@ -14,7 +14,7 @@ import {
   RAFT_NODE,
   says,
 } from "../../testing/starting-member";
-import type { Facts } from "../facts";
+import type { StartInput } from "../facts";
 import { NO_RECORD } from "../record";
 import { decide } from "../start";
 
@@ -109,7 +109,7 @@ describe("an empty initial member that a recovered cluster has called", () => {
         members: { clusterId: 9n, members: [{ id: 7n, peerUrls: ["http://m1"], clientUrls: [] }] },
       },
     };
-    expect(decide(facts as unknown as Facts)).toEqual({ kind: "wait" });
+    expect(decide(facts as unknown as StartInput)).toEqual({ kind: "wait" });
   });
 });
 

@@ -1,4 +1,4 @@
-import type { Facts, FoundCopy } from "../facts";
+import type { StartInput, FoundCopy } from "../facts";
 import { wait, type Step } from "../step";
 import { firstRun } from "./first-run";
 import { askForMembers, findOwnId, hasOwnUrls, hasRun, healOrRefuse } from "./listed-member";
@@ -14,7 +14,7 @@ export interface ClusterHasRun {
 }
 
 /** Decides for an empty initial member that finds its cluster running. */
-export function joinAsLateInitialMember(input: Facts, memberId: bigint, earlierRun: ClusterHasRun): Step {
+export function joinAsLateInitialMember(input: StartInput, memberId: bigint, earlierRun: ClusterHasRun): Step {
   const { hasLostData, copies } = earlierRun;
   const step =
     (hasLostData ? undefined : joinRestoredCluster(input, memberId)) ??
@@ -22,7 +22,7 @@ export function joinAsLateInitialMember(input: Facts, memberId: bigint, earlierR
   return step ?? wait({ kind: "cluster-has-run", hasLostData, copies });
 }
 
-function joinAsMember(input: Facts, memberId: bigint, { hasLostData, isResponseHidden }: ClusterHasRun): Step | undefined {
+function joinAsMember(input: StartInput, memberId: bigint, { hasLostData, isResponseHidden }: ClusterHasRun): Step | undefined {
   // An initial member that has lost its data never votes, even if the majority needs it.
   const list = askForMembers(
     input,
@@ -42,7 +42,7 @@ function joinAsMember(input: Facts, memberId: bigint, { hasLostData, isResponseH
 
 /** Decides for a late initial member that is a separate raft-node. Its brokers don't let it request a confirmed member list. */
 function joinAsRaftNode(
-  input: Facts,
+  input: StartInput,
   memberId: bigint,
   { hasLostData, copies }: ClusterHasRun,
 ): Step | undefined {

@@ -6,7 +6,7 @@
  */
 import { hasVote, majorityOf } from "@quorate/quorum";
 import { listedPeerUrls } from "../advice";
-import type { Facts, ListedMember, MemberList, MemberReport } from "../facts";
+import type { StartInput, ListedMember, MemberList, MemberReport } from "../facts";
 import { isAtRenamedBrokers, isClusterRecovered, isFromLeader, isOfCluster } from "../observations";
 import type { Identity } from "../record";
 import { ask, refuse, wait, type Step } from "../step";
@@ -14,14 +14,14 @@ import { askLeader, joinUnderNewId } from "./admission";
 import { firstRun } from "./first-run";
 
 /** Decides for a member or a raft-node that an operator has added. */
-export function joinAsAdded(input: Facts): Step {
+export function joinAsAdded(input: StartInput): Step {
   if (!input.flags.isSeparateNode) return joinByPeerUrls(input);
   const ids = input.flags.givenIds ?? input.directory.record.identity;
   return ids === undefined ? findOwnId(input) : joinById(input, ids);
 }
 
 /** Joins as the member that has this process's peer URLs in the member list. */
-function joinByPeerUrls(input: Facts): Step {
+function joinByPeerUrls(input: StartInput): Step {
   const isSelf = (member: ListedMember): boolean => hasOwnUrls(input, member);
   const list = askForMembers(input, isSelf);
   if (list === undefined) return wait({ kind: "member-id-unknown" });
@@ -32,7 +32,7 @@ function joinByPeerUrls(input: Facts): Step {
 }
 
 /** Joins a raft-node that knows its ids, after asking its peers whether it has run before. */
-function joinById(input: Facts, { memberId, clusterId }: Pick<Identity, "memberId" | "clusterId">): Step {
+function joinById(input: StartInput, { memberId, clusterId }: Pick<Identity, "memberId" | "clusterId">): Step {
   const { flags, directory, heard: responses, drawn: randomIds } = input;
   const { notices, past: runHistory } = responses;
   const keepId = (): Step => firstRun(input, { memberId, clusterId, origin: "joined" });
@@ -64,7 +64,7 @@ function joinById(input: Facts, { memberId, clusterId }: Pick<Identity, "memberI
 }
 
 /** Finds the id of a raft-node without `--member-id` in the member list: as an initial member, or by the peer URL of `member add`. */
-export function findOwnId(input: Facts, initialMemberId?: bigint): Step {
+export function findOwnId(input: StartInput, initialMemberId?: bigint): Step {
   const { flags, heard: responses } = input;
   const { notices, reports, past: runHistory } = responses;
   if (notices === undefined) return ask({ about: "notices" });
@@ -90,7 +90,7 @@ export function findOwnId(input: Facts, initialMemberId?: bigint): Step {
  *
  * @param formerId The id under which this member has run. `undefined` if the cluster doesn't know it.
  */
-export function healOrRefuse(input: Facts, formerId: bigint | undefined): Step {
+export function healOrRefuse(input: StartInput, formerId: bigint | undefined): Step {
   const { notices } = input.heard;
   if (notices === undefined) return ask({ about: "notices" });
   // A recovered cluster takes its former members back also without `--auto-heal`.
@@ -108,7 +108,7 @@ export function healOrRefuse(input: Facts, formerId: bigint | undefined): Step {
  * @returns `undefined` if no majority confirms a list, and the cluster doesn't depend on the voter that `isAwaited` selects.
  */
 export function askForMembers(
-  { heard: responses }: Facts,
+  { heard: responses }: StartInput,
   isAwaited: (member: ListedMember) => boolean,
 ): MemberList | Step | undefined {
   if (responses.members === undefined) return ask({ about: "members" });
@@ -145,7 +145,7 @@ export function hasRun({ clientUrls }: ListedMember): boolean {
   return clientUrls.length > 0;
 }
 
-export function hasOwnUrls({ flags }: Facts, { peerUrls }: ListedMember): boolean {
+export function hasOwnUrls({ flags }: StartInput, { peerUrls }: ListedMember): boolean {
   return peerUrls.toSorted().join() === listedPeerUrls(flags).toSorted().join();
 }
 

@@ -3,7 +3,7 @@
  *
  * The restored member has no majority alone, so no leader can admit the others, and no majority can confirm the member list. So a listed member may start under its listed id if the running members respond that it has never run (`runHistory` is "never-ran"). Only that guards against a member that has voted and lost its disk, because a cluster stays a restored one after its first election.
  */
-import type { Facts, ListedMember } from "../facts";
+import type { StartInput, ListedMember } from "../facts";
 import { isOfCluster } from "../observations";
 import { ask, type Step } from "../step";
 import { firstRun } from "./first-run";
@@ -15,7 +15,7 @@ import { hasOwnUrls, newestOf } from "./listed-member";
  * @param ownId The id that the flags give this member, if they do.
  * @returns `undefined` if no restored cluster lists this member, or the leader notices have not been requested yet.
  */
-export function joinRestoredCluster(input: Facts, ownId: bigint | undefined): Step | undefined {
+export function joinRestoredCluster(input: StartInput, ownId: bigint | undefined): Step | undefined {
   const { flags, heard: responses } = input;
   const { notices = [], reports, past: runHistory } = responses;
   // Of two clusters, only one with a leader gets members.

@@ -1,12 +1,12 @@
 // What a starting member can observe of other clusters. A function that returns a `HostQuery` needs that query's response first.
 import { ancestorIn, ANCESTORS_MAX, supersedes, type Lineage } from "@quorate/lineage";
-import type { Facts, Question } from "../facts";
+import type { StartInput, Question } from "../facts";
 import { lineageOf, vacatedUrls, type Identity } from "../record";
 import { greeted, withoutOriginals } from "./greetings";
 import { isBinding, sightingsAt, successorsAmong, type Successor } from "./successors";
 
 /** Returns the members of clusters that have replaced this member's cluster. The one that decides comes first. */
-export function lookForSuccessors(input: Facts, identity: Identity): Successor[] | Question {
+export function lookForSuccessors(input: StartInput, identity: Identity): Successor[] | Question {
   const { flags, directory, heard: responses } = input;
   const { record } = directory;
   const own = lineageOf(record, identity.clusterId);
@@ -18,12 +18,12 @@ export function lookForSuccessors(input: Facts, identity: Identity): Successor[]
 }
 
 /** Returns the query for the server info at each peer URL that this member knows. */
-export function greetingsQuestion(input: Facts, identity: Identity): Question {
+export function greetingsQuestion(input: StartInput, identity: Identity): Question {
   return { about: "greetings", urls: knownUrls(input, identity), purpose: "check" };
 }
 
 /** Whether any listed peer runs in a cluster that names this member's cluster as replaced. */
-export function hasSuccessorAtPeers({ flags, directory, heard: responses }: Facts, identity: Identity): boolean | Question {
+export function hasSuccessorAtPeers({ flags, directory, heard: responses }: StartInput, identity: Identity): boolean | Question {
   if (!flags.hasOwnBroker) return false;
   if (responses.greetings === undefined) return { about: "greetings", urls: identity.peers, purpose: "check" };
   const own = lineageOf(directory.record, identity.clusterId);
@@ -31,7 +31,7 @@ export function hasSuccessorAtPeers({ flags, directory, heard: responses }: Fact
 }
 
 /** Returns the address at which this very member already runs, if this data directory is a clone. Two brokers of one name don't connect, so only a probe finds the original, and only before this process listens itself. */
-export function lookForRunningSelf(input: Facts, identity: Identity): string | undefined | Question {
+export function lookForRunningSelf(input: StartInput, identity: Identity): string | undefined | Question {
   const { flags, directory, heard: responses, network } = input;
   if (!flags.hasOwnBroker || network !== undefined) return undefined;
   const ownUrls = [...flags.peerUrls, ...(directory.record.addresses.own ?? [])];
@@ -50,32 +50,32 @@ export function lookForRunningSelf(input: Facts, identity: Identity): string | u
 }
 
 /** Returns the peer URLs at which this member has listened at its last start. On shared brokers it listens at none. */
-export function lastListenedUrls({ flags, directory }: Facts): readonly string[] {
+export function lastListenedUrls({ flags, directory }: StartInput): readonly string[] {
   return flags.hasOwnBroker ? (directory.record.addresses.own ?? []) : [];
 }
 
 /** Whether `quorate recover` or a failover has made the cluster that this process has found. */
-export function isClusterRecovered({ network, heard: responses }: Facts): boolean {
+export function isClusterRecovered({ network, heard: responses }: StartInput): boolean {
   const lineages = [network, ...(responses.notices ?? []).map(({ lineage }) => lineage)];
   return lineages.some((lineage) => lineage?.ancestors.length);
 }
 
-export function isClusterFailedOver({ heard: { notices = [] } }: Facts): boolean {
+export function isClusterFailedOver({ heard: { notices = [] } }: StartInput): boolean {
   return notices.some(({ lineage }) => lineage?.ancestors[0]?.isFailover === true);
 }
 
 /** Whether this process is connected to the brokers of the cluster that its flags would bootstrap. Any other brokers show that the cluster has run. */
-export function isAtBootstrapBrokers({ flags, network }: Facts): boolean {
+export function isAtBootstrapBrokers({ flags, network }: StartInput): boolean {
   return network?.brokerCluster === flags.cluster;
 }
 
 /** Whether the name of the brokers shows that their cluster was forced or recovered. It doesn't show which of the two. */
-export function isAtRenamedBrokers({ network }: Facts): boolean {
+export function isAtRenamedBrokers({ network }: StartInput): boolean {
   return network?.brokerCluster !== network?.cluster;
 }
 
 /** Returns the input without what a recovery has made obsolete. On shared brokers, a member sees the replaced cluster beside the new one, and the `--cluster-id` of a raft-node still names the cluster from before all recoveries. */
-export function withoutReplacedClusters(input: Facts): Facts {
+export function withoutReplacedClusters(input: StartInput): StartInput {
   const { flags, directory, heard: responses } = input;
   if (flags.hasOwnBroker) return input;
   const notices = responses.notices?.filter(({ lineage }) => !isSuperseded(lineage, input));
@@ -88,7 +88,7 @@ export function withoutReplacedClusters(input: Facts): Facts {
   return { ...current, flags: { ...flags, forceNewCluster, givenIds: explicitIds } };
 }
 
-function findSuccessorOfExplicitId({ flags, directory: { record }, heard: responses }: Facts): Lineage | undefined {
+function findSuccessorOfExplicitId({ flags, directory: { record }, heard: responses }: StartInput): Lineage | undefined {
   const { givenIds: explicitIds, forceNewCluster } = flags;
   if (explicitIds === undefined) return undefined;
   const replacesExplicitId = (lineage: Lineage | undefined): boolean =>
@@ -100,7 +100,7 @@ function findSuccessorOfExplicitId({ flags, directory: { record }, heard: respon
   return replacesExplicitId(record.lineage) || mayHaveDroppedId ? record.lineage : undefined;
 }
 
-function isSuperseded(lineage: Lineage | undefined, { heard: { notices = [] }, directory }: Facts): boolean {
+function isSuperseded(lineage: Lineage | undefined, { heard: { notices = [] }, directory }: StartInput): boolean {
   const knownLineages = [directory.record.notedSuccessor, ...notices.map((notice) => notice.lineage)];
   // A member that has not met the successor yet doesn't know that its cluster has outlived it. A peer of it may.
   const bestInformed =
@@ -108,7 +108,7 @@ function isSuperseded(lineage: Lineage | undefined, { heard: { notices = [] }, d
   return bestInformed !== undefined && knownLineages.some((other) => other !== undefined && supersedes(other, bestInformed));
 }
 
-function knownUrls({ flags, directory }: Facts, { peers }: Identity): string[] {
+function knownUrls({ flags, directory }: StartInput, { peers }: Identity): string[] {
   const { addresses } = directory.record;
   return [...peers, ...flags.givenPeers, ...(addresses.formerPeers ?? []), ...vacatedUrls(addresses)];
 }

@@ -1,5 +1,5 @@
 import type { RecoveryId } from "@quorate/lineage";
-import type { Notice, OtherCluster, RunningFacts, RunningMember } from "../facts";
+import type { Notice, OtherCluster, ReviewInput, RunningMember } from "../facts";
 import type { Vacated } from "../record";
 import { isFromLeader, isOfCluster } from "./leaders";
 
@@ -23,7 +23,7 @@ export interface AddressAnnouncement {
   readonly vacated?: readonly Vacated[] | undefined;
 }
 
-export function observePeers(input: RunningFacts): Peers {
+export function observePeers(input: ReviewInput): Peers {
   const notices = peerNotices(input);
   const fenced = notices.find(({ sideReport }) => sideReport?.state === "fenced")?.sideReport;
   return {
@@ -36,12 +36,12 @@ export function observePeers(input: RunningFacts): Peers {
   };
 }
 
-export function peerNotices({ heard: { notices = [] }, lineage, memberId }: RunningFacts): Notice[] {
+export function peerNotices({ heard: { notices = [] }, lineage, memberId }: ReviewInput): Notice[] {
   return notices.filter((notice) => notice.sender !== memberId && isOfCluster(notice, lineage));
 }
 
 /** Returns the peer URLs that the other members of this cluster advertise in their notices. */
-export function advertisedPeerUrls(input: RunningFacts): string[] {
+export function advertisedPeerUrls(input: ReviewInput): string[] {
   return peerNotices(input).flatMap(({ peerUrls = [] }) => peerUrls);
 }
 

@@ -5,7 +5,7 @@
 import { hexId } from "@quorate/base";
 import { supersedes, type Lineage } from "@quorate/lineage";
 import { RESTORED_TERM } from "../data-directory";
-import type { Notice, RestoredSide, RunningFacts, RunningMember } from "../facts";
+import type { Notice, RestoredSide, ReviewInput, RunningMember } from "../facts";
 import { isOfCluster } from "./leaders";
 import { peerNotices } from "./peers";
 
@@ -25,7 +25,7 @@ export function areRestoredApart(notices: readonly Notice[]): boolean {
 }
 
 /** Returns the last notices of the members that a restore has put into another cluster than this one. */
-export function otherRestores(input: RunningFacts): Notice[] {
+export function otherRestores(input: ReviewInput): Notice[] {
   const { lineage, members, heard: responses } = input;
   const { notices = [] } = responses;
   const running = notices.filter(
@@ -49,7 +49,7 @@ export function otherRestores(input: RunningFacts): Notice[] {
  *
  * @param others The result of {@link findOtherRestores}.
  */
-export function restoredSides(input: RunningFacts, others: readonly Notice[]): RestoredSide[] {
+export function restoredSides(input: ReviewInput, others: readonly Notice[]): RestoredSide[] {
   const { flags, lineage } = input;
   const own = [flags, ...peerNotices(input)].map(({ name }) => ({ name, lineage }));
   const all: { readonly name: string; readonly lineage?: Lineage | undefined }[] = [...own, ...others];

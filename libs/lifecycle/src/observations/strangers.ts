@@ -1,6 +1,6 @@
 import { continuesLog, supersedes } from "@quorate/lineage";
 import { includesMajority, isMajority } from "@quorate/quorum";
-import type { BrokerName, Greeting, RunningFacts } from "../facts";
+import type { BrokerName, Greeting, ReviewInput } from "../facts";
 import { findOriginal, greeted, withoutOriginals } from "./greetings";
 import { isOfCluster } from "./leaders";
 import { peerNotices } from "./peers";
@@ -19,7 +19,7 @@ export type Stranger =
 export function strangerOnSameBrokers({
   heard: { notices = [] },
   lineage,
-}: RunningFacts): Stranger | undefined {
+}: ReviewInput): Stranger | undefined {
   const others = notices.filter(
     (notice) => !isOfCluster(notice, lineage) && !supersedes(lineage, notice.lineage!),
   );
@@ -29,7 +29,7 @@ export function strangerOnSameBrokers({
 }
 
 /** Returns a cluster whose brokers aren't connected to this member's. */
-export function strangerOnOtherBrokers(input: RunningFacts): Stranger | undefined {
+export function strangerOnOtherBrokers(input: ReviewInput): Stranger | undefined {
   const { flags, cluster, lineage, record, heard: responses } = input;
   const ownBrokers = flags.brokersOf(cluster, lineage.clusterId);
   const isOther = (brokers: BrokerName): boolean => brokers.cluster === cluster && brokers.brokerCluster !== ownBrokers;
@@ -50,7 +50,7 @@ export function strangerOnOtherBrokers(input: RunningFacts): Stranger | undefine
  * @param running The members of other clusters that respond at known addresses.
  */
 function classifyForeignCluster(
-  input: RunningFacts,
+  input: ReviewInput,
   name: BrokerName,
   where: string,
   running: readonly Greeting[],

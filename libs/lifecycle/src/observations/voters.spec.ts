@@ -1,5 +1,5 @@
-import { OWN_LINEAGE, runningFactsOf } from "../../testing/running-member";
-import type { RunningFacts } from "../facts";
+import { OWN_LINEAGE, createReviewInput } from "../../testing/running-member";
+import type { ReviewInput } from "../facts";
 import { ACTIVE_RECORD } from "../record";
 import { observeVoters } from "./voters";
 
@@ -12,7 +12,7 @@ describe("an initial member that has restored the initial backup", () => {
     ["has begun without it for one of another cluster", empty, 1],
   ])("takes an initial member that %s", (_, copy, others) => {
     const initialMembers = [{ id: 2n, name: "m2", response: { kind: "begun", agreement, copy } }] as const;
-    const facts = runningFactsOf({ heard: { initialMembers }, record: { ...ACTIVE_RECORD, agreement } });
+    const facts = createReviewInput({ heard: { initialMembers }, record: { ...ACTIVE_RECORD, agreement } });
     expect(observeVoters(facts).inOtherCluster).toHaveLength(others);
   });
 });
@@ -29,7 +29,7 @@ describe("a member without a leader", () => {
   });
   const asked = (...responses: (object | undefined)[]) =>
     responses.map((response, at) => ({ id: 2n, name: `m${9 - at}`, response })) as NonNullable<
-      RunningFacts["heard"]["initialMembers"]
+      ReviewInput["heard"]["initialMembers"]
     >;
 
   it("sorts the other voters by their responses", () => {
@@ -51,11 +51,11 @@ describe("a member without a leader", () => {
       record: { ...ACTIVE_RECORD, agreement: agreed(9n, "a") },
     };
     const named = (...names: string[]) => names.map((name) => ({ name }));
-    expect(observeVoters(runningFactsOf(facts))).toMatchObject({
+    expect(observeVoters(createReviewInput(facts))).toMatchObject({
       ...{ copies: named("m9", "m8", "m7"), inOtherCluster: named("m6", "m5") },
       ...{ empty: ["m3", "m4"], silent: ["m2"] },
     });
     const joined = { ...facts, heard: { initialMembers: initialMembers.slice(0, 4) }, record: ACTIVE_RECORD };
-    expect(observeVoters(runningFactsOf(joined)).inOtherCluster).toEqual([]);
+    expect(observeVoters(createReviewInput(joined)).inOtherCluster).toEqual([]);
   });
 });

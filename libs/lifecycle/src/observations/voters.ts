@@ -1,5 +1,5 @@
 import { ancestorIn, isSameCluster } from "@quorate/lineage";
-import type { InitialMemberResponse, FoundCopy, RunningFacts } from "../facts";
+import type { InitialMemberResponse, FoundCopy, ReviewInput } from "../facts";
 
 /** The other voters of a leaderless member, grouped by their responses. */
 export interface Voters {
@@ -12,7 +12,7 @@ export interface Voters {
   readonly silent: readonly string[];
 }
 
-export function observeVoters(input: RunningFacts): Voters {
+export function observeVoters(input: ReviewInput): Voters {
   const { initialMembers = [] } = input.heard;
   const started = initialMembers.flatMap(({ id, name, response }) =>
     response?.kind === "begun"
@@ -32,7 +32,7 @@ export function observeVoters(input: RunningFacts): Voters {
 function isOfOtherCluster(
   id: bigint,
   { copy, agreement: peerAgreement }: Extract<InitialMemberResponse, { kind: "begun" }>,
-  { lineage, record: { agreement } }: RunningFacts,
+  { lineage, record: { agreement } }: ReviewInput,
 ): boolean {
   // An initial member that still restores the initial backup knows only the agreement, whose id is not that of the restored cluster.
   const clusterIdentity = copy ?? (peerAgreement?.clusterId === agreement?.clusterId ? undefined : peerAgreement);

@@ -1,4 +1,4 @@
-import type { OtherCluster, RunningFacts, SideReport } from "../facts";
+import type { OtherCluster, ReviewInput, SideReport } from "../facts";
 import { mayBeClone } from "../record";
 import { greeted, safeUrls, withoutOriginals } from "./greetings";
 import { listedUrls, observePeers, type Peers } from "./peers";
@@ -38,7 +38,7 @@ export interface HeardReport extends SideReport {
   readonly readsNotices: boolean;
 }
 
-export function observe(input: RunningFacts): Observations {
+export function observe(input: ReviewInput): Observations {
   const { flags, cluster, record, lineage, heard: responses } = input;
   const greetings = greeted(responses.greetings);
   const peers = observePeers(input);
@@ -62,7 +62,7 @@ export function observe(input: RunningFacts): Observations {
 }
 
 /** Whether a member of the cluster that this one has replaced is running, and may have kept serving. */
-export function hearsPredecessor({ flags, cluster, lineage, heard: responses }: RunningFacts): boolean {
+export function hearsPredecessor({ flags, cluster, lineage, heard: responses }: ReviewInput): boolean {
   const [source] = lineage.ancestors;
   if (source === undefined) return false;
   const { greetings, notices = [] } = responses;
@@ -71,13 +71,13 @@ export function hearsPredecessor({ flags, cluster, lineage, heard: responses }: 
     : notices.some((notice) => notice.leader !== undefined && notice.lineage?.clusterId === source.clusterId);
 }
 
-function visibleMembers({ flags, record, heard: { greetings, notices = [] } }: RunningFacts): Sighting[] {
+function visibleMembers({ flags, record, heard: { greetings, notices = [] } }: ReviewInput): Sighting[] {
   return flags.hasOwnBroker
     ? sightingsAt(withoutOriginals(greeted(greetings), record.addresses))
     : notices.flatMap(({ name, lineage }) => (lineage ? { lineage, where: name } : []));
 }
 
-function collectSideReports({ flags, cluster, lineage, heard: responses }: RunningFacts): HeardReport[] {
+function collectSideReports({ flags, cluster, lineage, heard: responses }: ReviewInput): HeardReport[] {
   const { sideReports = [], notices = [], greetings } = responses;
   return [...sideReports, ...notices.flatMap(({ sideReport }) => sideReport ?? [])]
     .filter(({ about }) => about === lineage.clusterId)

@@ -1,5 +1,5 @@
 import { compareWithCluster, isSameCluster, isSourceOf, type Copy, type Lineage } from "@quorate/lineage";
-import type { QueryResponses, Facts } from "../facts";
+import type { QueryResponses, StartInput } from "../facts";
 import { findLeader } from "../observations";
 import { lineageOf, type ExtraWrites, type MemberRecord, type Retired } from "../record";
 import { ask, write, type Step } from "../step";
@@ -13,7 +13,7 @@ export function extraWritesIn(data: QueryResponses["ownData"], fromRevision?: nu
  * Compares retired data with the cluster that would admit their member, and records the writes that this cluster may lack. With three
  * clusters, the member may have been retired for one of them and be admitted by another.
  */
-export function recordExtraWrites({ directory: { record }, heard: responses }: Facts, retirement: Retired): Step | undefined {
+export function recordExtraWrites({ directory: { record }, heard: responses }: StartInput, retirement: Retired): Step | undefined {
   const leader = findLeader(responses.notices ?? [], undefined);
   const admittingLineage = leader.kind === "leader" ? leader.notice.lineage : undefined;
   const own = lineageOf(record, retirement.clusterId);

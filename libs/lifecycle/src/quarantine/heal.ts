@@ -1,6 +1,6 @@
 import type { RefusalReason, Unfitness } from "../advice";
 import { connectAs } from "../brokers";
-import type { Facts } from "../facts";
+import type { StartInput } from "../facts";
 import { askLeader } from "../join";
 import { retirementIn, type Identity, type Retired } from "../record";
 import { ask, refuse, write, type Step } from "../step";
@@ -14,7 +14,7 @@ const DISK_SPACE_RETRY_MS = 2000;
  *
  * @returns `undefined` if the data are safe to vote with.
  */
-export function healUnfitData(input: Facts, identity: Identity): Step | undefined {
+export function healUnfitData(input: StartInput, identity: Identity): Step | undefined {
   const { flags, directory, heard: responses } = input;
   const { corruption } = directory;
   const retirement = retirementIn(directory.record, identity.clusterId);
@@ -38,7 +38,7 @@ export function healUnfitData(input: Facts, identity: Identity): Step | undefine
 }
 
 /** Quarantines the log once the leader would admit its member under a new id. Until then it stays in place, because a cluster without a majority may still need it. */
-function quarantineLog(input: Facts, identity: Identity, dataProblem: Unfitness): Step {
+function quarantineLog(input: StartInput, identity: Identity, dataProblem: Unfitness): Step {
   const { flags, directory, heard: responses, drawn: randomIds, network } = input;
   const { corruption, record } = directory;
   const retiredId = dataProblem.kind === "retired" ? identity.memberId : undefined;
@@ -61,7 +61,7 @@ function quarantineLog(input: Facts, identity: Identity, dataProblem: Unfitness)
 }
 
 /** Reads how far retired data reach, and records any committed writes in them that the leader lacks. */
-function recordDivergedWrites({ directory: { record }, heard: responses }: Facts, retirement: Retired): Step | undefined {
+function recordDivergedWrites({ directory: { record }, heard: responses }: StartInput, retirement: Retired): Step | undefined {
   const { ownData, dryRun } = responses;
   const isDiverged = retirement.state === "diverged";
   if (ownData === undefined)
@@ -72,14 +72,14 @@ function recordDivergedWrites({ directory: { record }, heard: responses }: Facts
   return write({ ...record, retirement: { ...retirement, extraWrites } });
 }
 
-function findDataProblem({ directory }: Facts, retirement: Retired | undefined): Unfitness | undefined {
+function findDataProblem({ directory }: StartInput, retirement: Retired | undefined): Unfitness | undefined {
   if (retirement !== undefined) return { kind: "retired", retirement };
   if (directory.corruption !== undefined) return { kind: "corrupt", why: directory.corruption.why };
   return directory.contents === "log-lost" ? { kind: "log-lost" } : undefined;
 }
 
 function chooseRefusal(
-  { directory }: Facts,
+  { directory }: StartInput,
   { memberId }: Identity,
   retirement: Retired | undefined,
 ): RefusalReason {

@@ -1,5 +1,5 @@
 import { findClusterToRejoin } from "../brokers";
-import type { Facts } from "../facts";
+import type { StartInput } from "../facts";
 import { askLeader, requestedRoleOf } from "../join";
 import { isClusterFailedOver } from "../observations";
 import type { Retired } from "../record";
@@ -10,7 +10,7 @@ import { recordExtraWrites } from "./extra-writes";
  * Decides for data whose cluster a recovery has replaced. They stay in place until the other cluster would admit their member, because that
  * cluster may be lost too. After the quarantine, the empty member joins under a new id. It needs no `--auto-heal`: the operator has decided.
  */
-export function quarantineReplacedData(input: Facts, retirement: Retired): Step {
+export function quarantineReplacedData(input: StartInput, retirement: Retired): Step {
   const searchStep = findClusterToRejoin(input);
   if (searchStep !== undefined) return searchStep;
   const outcome = askLeader(input, "dryRun", {
@@ -24,7 +24,7 @@ export function quarantineReplacedData(input: Facts, retirement: Retired): Step 
   return recordExtraWrites(input, retirement) ?? { kind: "quarantine", part: "member", warning };
 }
 
-function quarantineCause(input: Facts): "cancellation" | "failover" | "recovery" {
+function quarantineCause(input: StartInput): "cancellation" | "failover" | "recovery" {
   if (input.directory.record.cancellation.state === "cancelled") return "cancellation";
   return isClusterFailedOver(input) ? "failover" : "recovery";
 }

@@ -1,6 +1,6 @@
 import { isSameCluster, orderedAt, supersedes, type Ancestor } from "@quorate/lineage";
 import { findSignOfLife, mostUpToDateFirst, type FoundData, type Survey } from "../recovery";
-import type { RecoveryFacts, RecoveryOptions } from "./facts";
+import type { RecoveryInput, RecoveryOptions } from "./facts";
 import type { Choice, RecoveryDirectory, SplitBrainSide } from "./plans";
 import { ask, refuse, type RecoveryStep } from "./steps";
 
@@ -9,7 +9,7 @@ import { ask, refuse, type RecoveryStep } from "./steps";
  *
  * @param side Set if this side of a split brain is fenced.
  */
-export function chooseCopy(input: RecoveryFacts, side: SplitBrainSide | undefined): Choice | RecoveryStep {
+export function chooseCopy(input: RecoveryInput, side: SplitBrainSide | undefined): Choice | RecoveryStep {
   const survey = confirmQuorumLoss(input, side !== undefined);
   if ("kind" in survey) return survey;
   const chosen = pickCopy(survey, input.options, side !== undefined);
@@ -18,7 +18,7 @@ export function chooseCopy(input: RecoveryFacts, side: SplitBrainSide | undefine
 }
 
 /** Returns the survey once it shows that the cluster can't go on by itself. */
-function confirmQuorumLoss({ responses }: RecoveryFacts, isFenced: boolean): Survey | RecoveryStep {
+function confirmQuorumLoss({ responses }: RecoveryInput, isFenced: boolean): Survey | RecoveryStep {
   if (responses.survey === undefined) return ask({ about: "survey" });
   const survey = responses.laterSurvey ?? responses.survey;
   const clusterIds = [...new Set(survey.copies.filter(isActiveLocalCopy).map(({ lineage }) => lineage.clusterId))];
@@ -70,7 +70,7 @@ function newestOfEachCluster(copies: readonly FoundData[]): string[] {
 
 /** Finds the directory and the member of the new cluster. */
 function assignDirectory(
-  { directories, options }: RecoveryFacts,
+  { directories, options }: RecoveryInput,
   survey: Survey,
   chosen: FoundData,
   side: SplitBrainSide | undefined,

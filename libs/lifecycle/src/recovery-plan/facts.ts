@@ -3,7 +3,7 @@ import type { Plan, RecoveryDirectory } from "./plans";
 import type { WitnessReading } from "./witness-reading";
 
 /** The input of `planRecovery`. */
-export interface RecoveryFacts {
+export interface RecoveryInput {
   readonly options: RecoveryOptions;
   /** The data directories on this machine, as they are now. There is at least one. */
   readonly directories: readonly RecoveryDirectory[];

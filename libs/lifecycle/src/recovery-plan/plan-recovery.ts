@@ -9,14 +9,14 @@ import { isStandby } from "@quorate/quorum";
 import { lineageOf, mayBeClone, retirementIn, splitBrainIn } from "../record";
 import { reportLosses, type Survey } from "../recovery";
 import { chooseCopy } from "./choose-copy";
-import type { RecoveryFacts } from "./facts";
+import type { RecoveryInput } from "./facts";
 import type { Choice, NewClusterPlan, Plan, RecoveryDirectory, SplitBrainSide } from "./plans";
 import { ask, refuse, type RecoveryStep } from "./steps";
 import { harmlessStops, judgeWitness, provesLoss, type WitnessFinding } from "./witness-finding";
 import { isFullyRead, mayBeAlive, findNewNote, type WitnessReading } from "./witness-reading";
 
 /** Returns the next step. If a decision needs missing information, the step is a query, and the host calls again with the response. */
-export function planRecovery(input: RecoveryFacts): RecoveryStep {
+export function planRecovery(input: RecoveryInput): RecoveryStep {
   const { directories, options, confirmed } = input;
   const side = directories.map(findSplitBrainSide).find((candidate) => candidate !== undefined);
   if (confirmed !== undefined) return revalidatePlan(input, confirmed, side) ?? executeStep(input, confirmed);
@@ -44,12 +44,12 @@ function findSplitBrainSide(directory: RecoveryDirectory): SplitBrainSide | unde
 }
 
 /** Plans `--keep` on the serving side of a split brain, which needs no new cluster. */
-function planKeep(input: RecoveryFacts, side: SplitBrainSide): RecoveryStep {
+function planKeep(input: RecoveryInput, side: SplitBrainSide): RecoveryStep {
   if (input.options.use !== undefined) return refuse({ kind: "use-on-serving-side" });
   return propose(input, { kind: "keep-side", ...side });
 }
 
-function planNewCluster(input: RecoveryFacts, choice: Choice): RecoveryStep {
+function planNewCluster(input: RecoveryInput, choice: Choice): RecoveryStep {
   const { options, responses } = input;
   const { survey, chosen, directory, otherSide } = choice;
   const firstReading = responses.witness;
@@ -78,7 +78,7 @@ function planNewCluster(input: RecoveryFacts, choice: Choice): RecoveryStep {
   return propose(input, plan);
 }
 
-function firstRevision({ options, revisionAfter }: RecoveryFacts, { survey, otherSide }: Choice): number {
+function firstRevision({ options, revisionAfter }: RecoveryInput, { survey, otherSide }: Choice): number {
   // A copy may lack the entry of its last recovery, whose revisions clients have seen.
   const knownRevisions = survey.copies.flatMap(({ revision, lineage }) => [
     revision,
@@ -91,14 +91,14 @@ function firstRevision({ options, revisionAfter }: RecoveryFacts, { survey, othe
   return Math.max(newest + options.bumpRevision, mayHaveFailedOver ? clockRevision : 0);
 }
 
-function propose(input: RecoveryFacts, plan: Plan): RecoveryStep {
+function propose(input: RecoveryInput, plan: Plan): RecoveryStep {
   if (input.options.dryRun === true) return { kind: "end-dry-run", plan };
   // Waiting for a witness note can take as long as a prompt, so the plan must be checked again after that too.
   const isCurrent = input.options.yes === true && input.responses.laterWitness === undefined;
   return isCurrent ? executeStep(input, plan) : { kind: "confirm", plan };
 }
 
-function executeStep({ directories }: RecoveryFacts, plan: Plan): RecoveryStep {
+function executeStep({ directories }: RecoveryInput, plan: Plan): RecoveryStep {
   const { isSeparateNode, isRunning } = directories.find(({ path }) => path === plan.directory.path)!;
   if (plan.kind === "new-cluster" && !plan.isInPlace && isSeparateNode && isRunning)
     return { ...refuse({ kind: "restore-while-running", chosen: plan.chosen.name }), plan };
@@ -111,7 +111,7 @@ function executeStep({ directories }: RecoveryFacts, plan: Plan): RecoveryStep {
  * @returns `undefined` if it does, or else a query or a refusal.
  */
 function revalidatePlan(
-  input: RecoveryFacts,
+  input: RecoveryInput,
   plan: Plan,
   side: SplitBrainSide | undefined,
 ): RecoveryStep | undefined {

@@ -6,7 +6,7 @@ export { mostUpToDateFirst } from "./rank-copies";
 export {
   BACKUP,
   findSignOfLife,
-  recordedFacts,
+  copyFieldsFromRecord,
   type FoundData,
   type Gap,
   type KnownMember,

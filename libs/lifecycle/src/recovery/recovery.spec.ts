@@ -4,7 +4,7 @@ import { ACTIVE_RECORD, NONE, type Retired } from "../record";
 import { reportLosses } from "./loss-report";
 import { lossOf, type Loss } from "./losses";
 import { mayPrecedeRestore, mostUpToDateFirst } from "./rank-copies";
-import { findSignOfLife, recordedFacts, type FoundData, type Survey } from "./survey";
+import { findSignOfLife, copyFieldsFromRecord, type FoundData, type Survey } from "./survey";
 
 const printed = (chosen: FoundData, survey: Survey): string[] => lossLines(reportLosses(chosen, survey));
 const members = ["m1", "m2", "m3", "m3"].map((name, at) => ({
@@ -211,7 +211,7 @@ it.each<[Partial<Retired> | undefined, object]>([
   ],
 ])("a retirement tells whether the data's own cluster lacks their writes: %#", (noted, facts) => {
   const retirement = noted ? ({ clusterId: 1n, ...noted } as Retired) : NONE;
-  expect(recordedFacts({ ...ACTIVE_RECORD, retirement }, 1n)).toEqual({
+  expect(copyFieldsFromRecord({ ...ACTIVE_RECORD, retirement }, 1n)).toEqual({
     lineage: { clusterId: 1n, ancestors: [] },
     ...facts,
   });

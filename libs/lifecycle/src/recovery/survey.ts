@@ -40,7 +40,7 @@ export interface FoundData extends Copy {
 }
 
 /** Returns the fields of a surveyed copy that come from its member's record. `clusterId` is the cluster of the data. */
-export function recordedFacts(
+export function copyFieldsFromRecord(
   record: MemberRecord,
   clusterId: bigint,
 ): Pick<FoundData, "lineage" | "retiredAs" | "hasOwnWrites"> {

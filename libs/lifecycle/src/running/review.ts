@@ -1,6 +1,6 @@
 import { isMajority } from "@quorate/quorum";
 import { stillVacated } from "../addresses";
-import type { Notice, OtherCluster, RunningFacts, RunningMember, Surroundings } from "../facts";
+import type { Notice, OtherCluster, ReviewInput, RunningMember, Surroundings } from "../facts";
 import { isUnledRestore, observe, otherRestores, restoredSides, type Observations } from "../observations";
 import { mayBeClone, vacatedUrls, type RecordChange } from "../record";
 import { knowsNoWrite, reactAsPredecessor, reactAsSuccessor, type Reaction } from "../split-brain";
@@ -27,7 +27,7 @@ export interface Review extends Omit<Reaction, "conflict"> {
 }
 
 /** Decides what a running member does about the other clusters of the same name that it sees. The host calls it periodically. */
-export function review(input: RunningFacts): Review {
+export function review(input: ReviewInput): Review {
   if (input.hasOrder === true) return { restarts: true };
   const observations = observe(input);
   const urlsToDial = observations.safeUrls;
@@ -79,7 +79,7 @@ function reportForeignClusters({ onSameBrokers, onOtherBrokers, peers }: Observa
 }
 
 /** Reports members that were restored to another point. At most one of the restored clusters has a leader, and that one stays ready. */
-function reportRestores(input: RunningFacts, { rival }: Review): Review {
+function reportRestores(input: ReviewInput, { rival }: Review): Review {
   const others = otherRestores(input);
   if (others.length === 0) return {};
   const otherCluster = {

@@ -1,6 +1,6 @@
 // Raft is stopped at a start, so no write can arrive between the verdict and its effect. That is why only a starting member yields to another cluster.
 import { compareWithCluster, recoveryIdOf, type Lineage } from "@quorate/lineage";
-import type { QueryResponses, Facts } from "../facts";
+import type { QueryResponses, StartInput } from "../facts";
 import { lookForSuccessors, type Successor } from "../observations";
 import { extraWritesIn } from "../quarantine";
 import {
@@ -22,7 +22,7 @@ import { changeFor, hasJudged, judgePredecessor, mayHaveGoneBack } from "./verdi
  *
  * @returns `undefined` if the member goes on with its data.
  */
-export function meetSuccessorAtStart(input: Facts, identity: Identity): Step | undefined {
+export function meetSuccessorAtStart(input: StartInput, identity: Identity): Step | undefined {
   const { record } = input.directory;
   const own = lineageOf(record, identity.clusterId);
   const successors = lookForSuccessors(input, identity);
@@ -62,7 +62,7 @@ export function meetSuccessorAtStart(input: Facts, identity: Identity): Step | u
 
 /** Finishes the verdict "cancel": the member goes back to the predecessor, unless its log has a client's write after all. */
 export function checkCancellation(
-  { directory: { record }, heard: responses }: Facts,
+  { directory: { record }, heard: responses }: StartInput,
   { clusterId }: Identity,
 ): Step | undefined {
   const { cancellation } = record;

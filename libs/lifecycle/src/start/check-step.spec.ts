@@ -1,4 +1,4 @@
-import { CORRUPTION, factsOf, IDENTITY, LINEAGE, retired, RUN } from "../../testing/starting-member";
+import { CORRUPTION, createStartInput, IDENTITY, LINEAGE, retired, RUN } from "../../testing/starting-member";
 import type { DiskState } from "../facts";
 import type { Step } from "../step";
 import { checkStep } from "./check-step";
@@ -25,6 +25,6 @@ describe("a step", () => {
     ["recovered cluster", {}, { kind: "quarantine", part: "member" }],
     ["recovered cluster", retired("replaced"), { kind: "quarantine", part: "member" }],
   ])("is stopped if it breaks the rule about %s", (rule, directory, step) => {
-    expect(() => checkStep(factsOf({}, directory), step as Step)).toThrow(rule);
+    expect(() => checkStep(createStartInput({}, directory), step as Step)).toThrow(rule);
   });
 });

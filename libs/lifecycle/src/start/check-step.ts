@@ -1,11 +1,11 @@
 import { invariant } from "@quorate/base";
-import type { Facts } from "../facts";
+import type { StartInput } from "../facts";
 import { checkTransitions, retirementIn, statesOf } from "../record";
 import type { Run, Step } from "../step";
 import { identityOf } from "./identity";
 
 /** Asserts the rules that every step obeys, whichever branch of `decide` has chosen it. Breaking one could lose an acknowledged write. */
-export function checkStep(input: Facts, step: Step): void {
+export function checkStep(input: StartInput, step: Step): void {
   const { directory, heard: responses } = input;
   const { contents, record } = directory;
   if (step.kind === "run") checkRun(directory, step);
@@ -25,7 +25,7 @@ export function checkStep(input: Facts, step: Step): void {
     );
 }
 
-function checkRun({ contents, record, corruption }: Facts["directory"], { identity, lineage, data }: Run): void {
+function checkRun({ contents, record, corruption }: StartInput["directory"], { identity, lineage, data }: Run): void {
   invariant(corruption === undefined, "a member with corrupt data never runs");
   invariant(lineage.clusterId === identity.clusterId, "a member runs with the lineage of its own cluster");
   invariant((data === "create") !== (contents === "member"), "data are created exactly if there are none", {

@@ -8,7 +8,7 @@
  */
 import { leftUrls, watchedUrls } from "../addresses";
 import { connectAsPossibleClone } from "../brokers";
-import type { Facts } from "../facts";
+import type { StartInput } from "../facts";
 import { lastListenedUrls } from "../observations";
 import { vacatedUrls, withAddresses, type Identity } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";
@@ -18,7 +18,7 @@ import { ask, refuse, wait, write, type Step } from "../step";
  *
  * @returns `undefined` if the member has not moved, or if its move is confirmed and recorded.
  */
-export function confirmMove(input: Facts, identity: Identity): Step | undefined {
+export function confirmMove(input: StartInput, identity: Identity): Step | undefined {
   if (!needsConfirmation(input, identity)) return undefined;
   const { flags, directory, heard: responses, network } = input;
   const from = leftUrls(input, identity);
@@ -48,7 +48,7 @@ export function confirmMove(input: Facts, identity: Identity): Step | undefined 
   return isUpdated ? confirmStep : refuse({ kind: "move-unlisted", ...move });
 }
 
-function needsConfirmation(input: Facts, identity: Identity): boolean {
+function needsConfirmation(input: StartInput, identity: Identity): boolean {
   const { record } = input.directory;
   const formerUrls = lastListenedUrls(input);
   if (leftUrls(input, identity).length === 0 || haveCommonAddress(formerUrls, input.flags.peerUrls)) return false;

@@ -1,4 +1,4 @@
-import type { Facts } from "../facts";
+import type { StartInput } from "../facts";
 import { withoutReplacedClusters } from "../observations";
 import { refuse, type Step } from "../step";
 import { checkStep } from "./check-step";
@@ -12,7 +12,7 @@ import { decideWithoutData } from "./without-data";
  *
  * Each call returns only one step. If a decision needs missing information, the step is a query, and the host calls again with the response. So a former member takes several calls to leave: check for a successor, read the data, write the retirement, ask the leader, quarantine. A start that is killed in between resumes from what is on the disk.
  */
-export function decide(rawInput: Facts): Step {
+export function decide(rawInput: StartInput): Step {
   const input = withoutReplacedClusters(rawInput);
   const step = nextStep(input);
   checkStep(input, step);
@@ -21,7 +21,7 @@ export function decide(rawInput: Facts): Step {
   return { ...step, warnings: [...step.warnings, { kind: "force-ignored", because: "recovered" }] };
 }
 
-function nextStep(input: Facts): Step {
+function nextStep(input: StartInput): Step {
   const { contents, record, unfinished, corruption, etcd } = input.directory;
   if (unfinished !== undefined) return { kind: "finish", work: unfinished };
   if (contents === "half-restored") return refuse({ kind: "half-restored" });

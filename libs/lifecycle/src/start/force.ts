@@ -1,7 +1,7 @@
 // `--force-new-cluster` makes a member the only one of a new cluster.
 import { ancestorIn, ancestorsAfterForce, lineageMarkOf } from "@quorate/lineage";
 import { connectAsForced } from "../brokers";
-import type { Facts } from "../facts";
+import type { StartInput } from "../facts";
 import { lineageOf, retirementIn, withAddresses, type Identity } from "../record";
 import { ask, refuse, write, type Step } from "../step";
 
@@ -10,7 +10,7 @@ import { ask, refuse, write, type Step } from "../step";
  *
  * @returns `undefined` if the flag isn't given, or has no effect.
  */
-export function force(input: Facts, identity: Identity): Step | undefined {
+export function force(input: StartInput, identity: Identity): Step | undefined {
   const { flags, directory } = input;
   if (!flags.forceNewCluster || directory.contents !== "member" || isLeftOver(input, identity)) return undefined;
   if (directory.corruption !== undefined)
@@ -42,7 +42,7 @@ function pendingClusterId({ forced, clusterId }: Identity): bigint | undefined {
  * Whether the flag is only left over from an earlier start. A member can't tell a lost majority from one that starts slowly. So the flag
  * works only if the last start didn't have it, or if it comes with a new `--initial-cluster-token`.
  */
-function isLeftOver({ flags, directory: { record } }: Facts, identity: Identity): boolean {
+function isLeftOver({ flags, directory: { record } }: StartInput, identity: Identity): boolean {
   const { forced, clusterId, cluster } = identity;
   if (flags.givenIds === undefined)
     return forced?.clusterId === clusterId && [undefined, forced.token, cluster].includes(flags.givenCluster);
@@ -53,7 +53,7 @@ function isLeftOver({ flags, directory: { record } }: Facts, identity: Identity)
 }
 
 /** Forces a new cluster whose id comes from `--cluster-id`. The raft-node's log shows whether that is done already. */
-function forceToExplicitId({ directory, drawn: randomIds }: Facts, identity: Identity): Step {
+function forceToExplicitId({ directory, drawn: randomIds }: StartInput, identity: Identity): Step {
   const { clusterId, memberId } = identity;
   // If the flags stay and an older disk comes back, it is forced to the same cluster id again. A random lineage mark tells the two clusters apart.
   const mark = lineageMarkOf(new Map([[memberId, randomIds.directoryId]]));
@@ -64,7 +64,7 @@ function forceToExplicitId({ directory, drawn: randomIds }: Facts, identity: Ide
 
 /** Stores a random id for the forced cluster. The former cluster doesn't become an ancestor: nobody has told its members to yield, so they may keep running. */
 function storeNewClusterId(
-  { flags, directory: { record }, heard: { voters }, drawn: randomIds }: Facts,
+  { flags, directory: { record }, heard: { voters }, drawn: randomIds }: StartInput,
   identity: Identity,
 ): Step {
   const token = flags.givenCluster;

@@ -1,9 +1,9 @@
-import type { Facts } from "../facts";
+import type { StartInput } from "../facts";
 import { admittedIdOf, type Identity } from "../record";
 import { ask, write, type Step } from "../step";
 
 /** Returns the member's identity from its record. Ids in the flags of a raft-node count instead, and are checked when its data are opened. Only an id that the leader has granted overrides the flag. */
-export function identityOf({ flags, directory: { record } }: Facts): Identity | undefined {
+export function identityOf({ flags, directory: { record } }: StartInput): Identity | undefined {
   const { givenIds: explicitIds, name, cluster } = flags;
   if (explicitIds === undefined) return record.identity;
   const fromFlags = { ...explicitIds, name, cluster, hasRun: true, peers: [] };
@@ -16,7 +16,7 @@ export function identityOf({ flags, directory: { record } }: Facts): Identity | 
  * Copies the ids of a separate raft-node from its Raft log into its record. The record may lack them, or have old ones, after a restore or
  * after a run with `--member-id`. If the log can't be read, the ids come from the anchor file.
  */
-export function adoptIdsOfData(input: Facts): Step | undefined {
+export function adoptIdsOfData(input: StartInput): Step | undefined {
   const { flags, directory } = input;
   const { log } = input.heard;
   const { anchor, record, contents, corruption } = directory;
@@ -35,7 +35,7 @@ export function adoptIdsOfData(input: Facts): Step | undefined {
 
 function isInRecord(
   ids: Pick<Identity, "memberId" | "clusterId" | "cluster"> | undefined,
-  { flags, directory }: Facts,
+  { flags, directory }: StartInput,
 ): boolean {
   const { identity } = directory.record;
   if (identity === undefined || identity.memberId !== ids?.memberId) return false;

@@ -1,12 +1,12 @@
 import { connectForTakeover } from "../brokers";
-import type { Facts, DiskState } from "../facts";
+import type { StartInput, DiskState } from "../facts";
 import { firstRun } from "../join";
 import { hasSuccessorAtPeers } from "../observations";
 import type { Identity } from "../record";
 import { ask, write, type Step } from "../step";
 
 /** Decides for the first start on data that etcd has left. The member's ids come from those data. */
-export function decideTakeover(input: Facts, etcd: NonNullable<DiskState["etcd"]>): Step {
+export function decideTakeover(input: StartInput, etcd: NonNullable<DiskState["etcd"]>): Step {
   const { flags, takeover, drawn: randomIds } = input;
   const { memberId, clusterId } = etcd;
   // The takeover has left this member without data, so it gets them from the leader.
@@ -29,7 +29,7 @@ export function decideTakeover(input: Facts, etcd: NonNullable<DiskState["etcd"]
  * replaces every cluster with that id, and etcd's restore brings that id back. But these data are here on purpose. So the record says
  * that, and only a person may end one of the two clusters.
  */
-export function protectRestoredData(input: Facts): Step | undefined {
+export function protectRestoredData(input: StartInput): Step | undefined {
   const { record } = input.directory;
   const { identity, etcdRestore } = record;
   if (identity === undefined || etcdRestore.revivedClusterId === identity.clusterId) return undefined;

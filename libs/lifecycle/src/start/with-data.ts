@@ -11,7 +11,7 @@
 import { leftUrls, recordAfterMove } from "../addresses";
 import type { StartWarning } from "../advice";
 import { connectAs } from "../brokers";
-import type { Facts } from "../facts";
+import type { StartInput } from "../facts";
 import { askLeader, joinUnderNewId, needsNewId, requestedRoleOf } from "../join";
 import { findLeader, lookForRunningSelf } from "../observations";
 import { healUnfitData, quarantineReplacedData } from "../quarantine";
@@ -26,7 +26,7 @@ import { identityOf } from "./identity";
 const SOURCE_WAIT_MS = 3000;
 
 /** Returns the next step of a member with a used directory. The first case that applies decides. */
-export function decideWithData(input: Facts): Step {
+export function decideWithData(input: StartInput): Step {
   const identity = identityOf(input);
   if (identity === undefined) return refuse({ kind: "log-lost", memberId: undefined });
   const retirement = retirementIn(input.directory.record, identity.clusterId);
@@ -46,13 +46,13 @@ export function decideWithData(input: Facts): Step {
 }
 
 /** Refuses a separate raft-node whose flag names another cluster than its data. Unlike a member, it can't use the stored name, because its gateways go by the flag. */
-function refuseOtherClusterName({ flags }: Facts, { cluster }: Identity): Step | undefined {
+function refuseOtherClusterName({ flags }: StartInput, { cluster }: Identity): Step | undefined {
   const isOther = flags.isSeparateNode && cluster !== flags.cluster;
   return isOther ? refuse({ kind: "other-cluster-name", stored: cluster }) : undefined;
 }
 
 /** A clone must not start while its original runs: the peers would take it for a later start, and the original would retire. */
-function refuseClone(input: Facts, identity: Identity): Step | undefined {
+function refuseClone(input: StartInput, identity: Identity): Step | undefined {
   const { name, peers } = identity;
   // A clone under another name is found later, when it uses the member id. Without peers, nobody could make the original retire.
   if (input.flags.name !== name || peers.length === 0) return undefined;
@@ -61,13 +61,13 @@ function refuseClone(input: Facts, identity: Identity): Step | undefined {
   return originalUrl === undefined ? undefined : refuse({ kind: "clone-of-running-member", name, url: originalUrl });
 }
 
-function writeMove(input: Facts, identity: Identity): Step | undefined {
+function writeMove(input: StartInput, identity: Identity): Step | undefined {
   const newRecord = recordAfterMove(input, identity);
   return newRecord && write(newRecord);
 }
 
 /** A member that has followed a recovery with its data asks the new leader to list it under its own id. */
-function confirmMembership(input: Facts, identity: Identity): Step | undefined {
+function confirmMembership(input: StartInput, identity: Identity): Step | undefined {
   const { record } = input.directory;
   if (record.recovery.state !== "following") return undefined;
   const connection = connectAs(input, identity);
@@ -94,13 +94,13 @@ function confirmMembership(input: Facts, identity: Identity): Step | undefined {
 }
 
 /** Decides for a directory in which a member has run, but whose data are quarantined or gone. */
-function replaceLostData(input: Facts, identity: Identity): Step {
+function replaceLostData(input: StartInput, identity: Identity): Step {
   const mayHeal = needsNewId(input) || (input.flags.autoHeal && identity.peers.length > 0);
   if (!mayHeal) return refuse({ kind: "emptied", memberId: identity.memberId });
   return connectAs(input, identity) ?? joinUnderNewId(input, identity.clusterId);
 }
 
-function runWithData(input: Facts, identity: Identity): Step {
+function runWithData(input: StartInput, identity: Identity): Step {
   const { flags, directory } = input;
   const { cluster, clusterId } = identity;
   const abandonedUrls = leftUrls(input, identity);

@@ -1,12 +1,12 @@
 import type { RefusalReason } from "../advice";
 import { bootstrap } from "../bootstrap";
 import { findCluster } from "../brokers";
-import type { Facts } from "../facts";
+import type { StartInput } from "../facts";
 import { hasLeftFormerId, joinAsAdded, joinUnderNewId, needsNewId, joinRestoredCluster } from "../join";
 import { refuse, type Step } from "../step";
 
 /** Decides for a directory in which no member has run. */
-export function decideWithoutData(input: Facts): Step {
+export function decideWithoutData(input: StartInput): Step {
   const { givenIds: explicitIds, whenEmpty, autoHeal } = input.flags;
   const { identity, agreement } = input.directory.record;
   const flagConflict = findFlagConflict(input);
@@ -23,14 +23,14 @@ export function decideWithoutData(input: Facts): Step {
 }
 
 /** Whether this directory has never belonged to a member of a cluster. It may have requested admission. */
-function wasNeverMember({ directory: { hasQuarantined, record } }: Facts): boolean {
+function wasNeverMember({ directory: { hasQuarantined, record } }: StartInput): boolean {
   return (
     hasQuarantined !== true && record.addresses.rejoin === undefined && record.membership.state !== "admitted"
   );
 }
 
 /** Finds flags that don't fit an empty directory. */
-function findFlagConflict(input: Facts): RefusalReason | undefined {
+function findFlagConflict(input: StartInput): RefusalReason | undefined {
   const { flags, directory } = input;
   const { givenIds: explicitIds, whenEmpty } = flags;
   const { identity, directoryId } = directory.record;

@@ -1,7 +1,7 @@
 import { hexId } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import {
-  ChangeFacts,
+  MetadataChanges,
   hasEventAfter,
   keysAddedAfter,
   RevisionDigest,
@@ -23,7 +23,7 @@ export class MemberReading implements Disposable {
   readonly storedBytes: number;
   /** The size of the chunks so far. In a full backup it ends near `storedBytes`. */
   bytesRead = 0;
-  readonly #metadataChanges = new ChangeFacts();
+  readonly #metadataChanges = new MetadataChanges();
   readonly #endDigest: RevisionDigest;
   /** Set if the member sends the last revision of the continued backup again, for a comparison. */
   readonly #overlapDigest: RevisionDigest | undefined;

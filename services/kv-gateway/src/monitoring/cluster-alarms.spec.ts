@@ -1,13 +1,13 @@
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import type { MemberId } from "../routing/leader-view";
-import { alarmsOfCluster, type AlarmFacts } from "./cluster-alarms";
+import { alarmsOfCluster, type AlarmStatus } from "./cluster-alarms";
 
 const WITNESS = { witnessObjects: ["file:///witness#1"] };
 const JOINT = { joint: { incoming: [1n, 2n, 3n], outgoing: [1n, 4n, 5n] } };
 
 describe("alarmsOfCluster", () => {
   // There are six members. The first ones vote. The others are learners, as spares and standbys are.
-  it.each<[string, string, number, number[], Partial<AlarmFacts>]>([
+  it.each<[string, string, number, number[], Partial<AlarmStatus>]>([
     ["ignores", "the learner of a single voter", 1, [6], {}],
     ["ignores", "all learners and one of three voters", 3, [3, 4, 5, 6], {}],
     ["ignores", "a learner and one of two voters with a witness", 2, [2, 6], WITNESS],

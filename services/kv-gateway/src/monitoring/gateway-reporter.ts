@@ -31,7 +31,7 @@ export class GatewayReporter {
     private readonly options: GatewayReporterOptions,
     private readonly gateway: Pick<Gateway, "activity" | "watch" | "queries" | "directory">,
     private readonly certificates: Certificates,
-    private readonly facts: () => Pick<
+    private readonly getDetails: () => Pick<
       StatusReports["gateway"],
       "security" | "process" | "clientUrls" | "ownBrokerUrls" | "queueGroupClients"
     >,
@@ -63,7 +63,7 @@ export class GatewayReporter {
       watchers: this.gateway.watch.watcherCount,
       watchLag: this.gateway.watch.lag.revisions,
       certificates: this.certificates.expiries,
-      ...this.facts(),
+      ...this.getDetails(),
       activity: this.gateway.activity.report(),
     } satisfies StatusReports["gateway"]);
     return { sender: id, kind: "gateway", json };

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { systemClock as clock } from "@quorate/base";
 import type { GatewaySecurity, OpenAddressFacts } from "@quorate/inspection";
-import { processFacts } from "@quorate/service";
+import { describeProcess } from "@quorate/service";
 import { MetricRegistry } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import { withoutCertificates } from "./open-addresses";
@@ -68,7 +68,7 @@ export async function startInspection(
     certificates,
     () => ({
       security: security(),
-      process: processFacts(transport),
+      process: describeProcess(transport),
       clientUrls: options.listenClientUrls,
       ownBrokerUrls,
       queueGroupClients: queueGroupClients.names,

@@ -1,11 +1,11 @@
-import { createLogger, type LogFacts } from "@quorate/telemetry";
+import { createLogger, type LogFields } from "@quorate/telemetry";
 import { renderLogLine } from "./log-line";
 
 const options = { color: false, nameWidth: 8 };
 const time = new Date(2024, 0, 31, 10, 20, 30, 5).getTime();
 
 /** Returns the line that a service writes, with a fixed time. */
-function logged(level: "info" | "warn" | "error", message: string, facts?: LogFacts): string {
+function logged(level: "info" | "warn" | "error", message: string, facts?: LogFields): string {
   let line = "{}";
   createLogger({ service: "raft-node", name: "n1", level }, { write: (text) => (line = text) })[level](
     message,

@@ -24,7 +24,7 @@ import {
   type RecordChange,
   type Remedy,
   type Review,
-  type RunningFacts,
+  type ReviewInput,
   type SideReport,
   type Surroundings,
 } from "@quorate/lifecycle";
@@ -53,7 +53,7 @@ export interface WatchedHost extends Pick<LifecycleHost, "flags" | "write"> {
   hearBrokers?(
     peerUrls: readonly string[],
     connected?: readonly string[],
-  ): Promise<Pick<RunningFacts["heard"], "greetings" | "callers" | "sideReports">>;
+  ): Promise<Pick<ReviewInput["heard"], "greetings" | "callers" | "sideReports">>;
   /** Lets this member's broker connect to these peer URLs too. */
   call?(peerUrls: readonly string[]): void;
   /** Tells the member at this peer URL that a clone of its cluster runs. */
@@ -76,7 +76,7 @@ export interface RivalClusterMonitorDependencies extends PeerAccess {
   readonly logger: Pick<Logger, "warn" | "error">;
   /** Returns the member's status. Before the node runs, this is what it has read from its disk. */
   readonly status: () => Pick<NodeStatus, "revision" | "lastIndex" | "appliedIndex" | "leader" | "members">;
-  readonly writes: () => RunningFacts["writes"];
+  readonly writes: () => ReviewInput["writes"];
   /** Returns the site of a standby that answers. */
   readonly standbySite: () => string | undefined;
   /** Called at each check, to answer `quorate recover`. */
@@ -152,7 +152,7 @@ export class RivalClusterMonitor implements Disposable {
     return this.#waitsUntil !== undefined || fencedBy(this.#record, this.#lineage.clusterId) !== undefined;
   }
 
-  get #writesAndRecord(): Pick<RunningFacts, "writes" | "record"> {
+  get #writesAndRecord(): Pick<ReviewInput, "writes" | "record"> {
     return { writes: this.dependencies.writes(), record: this.#record };
   }
 
@@ -247,7 +247,7 @@ export class RivalClusterMonitor implements Disposable {
     if (shouldQueryVoters && !this.#isDisposed) this.#logLeaderless(input);
   }
 
-  async #reviewAndAct(input: RunningFacts): Promise<void> {
+  async #reviewAndAct(input: ReviewInput): Promise<void> {
     const { host, clock, logger, restart, refused } = this.dependencies;
     const result = review(input);
     const { changes = [], restarts, refusal, otherCluster, meetsOtherBrokers, calls = [], tells } = result;
@@ -285,7 +285,7 @@ export class RivalClusterMonitor implements Disposable {
     this.#record = record;
   }
 
-  #logLeaderless(input: RunningFacts): void {
+  #logLeaderless(input: ReviewInput): void {
     const { logger, status, clock, host, standbySite } = this.dependencies;
     this.#nextLeaderlessLogAt = clock.now() + LOG_REPEAT_MS;
     const { empty, silent, copies } = observeVoters(input);
@@ -324,7 +324,7 @@ export class RivalClusterMonitor implements Disposable {
     );
   }
 
-  #reviewInput(observed: RunningFacts["heard"]): RunningFacts {
+  #reviewInput(observed: ReviewInput["heard"]): ReviewInput {
     const { host, status, clock } = this.dependencies;
     return {
       ...this.options,

@@ -7,7 +7,7 @@ import {
   remedyText,
   type QueryResponses,
   type Drawn,
-  type Facts,
+  type StartInput,
   type Flags,
   type DiskState,
   type MemberRecord,
@@ -81,9 +81,9 @@ export async function runLifecycle(
 ): Promise<Run> {
   const startedAt = clock.now();
   let connectedAt = startedAt;
-  let responses: Facts["heard"] = {};
+  let responses: StartInput["heard"] = {};
   const seenMemberNames = new Set<string>();
-  let takeover: Facts["takeover"];
+  let takeover: StartInput["takeover"];
   let randomValues = host.draw();
   let lastLogged = { line: "", at: -Infinity };
   const logWait = ({ text, remedy, isUsual }: WaitDescription, elapsedMs: number): void => {

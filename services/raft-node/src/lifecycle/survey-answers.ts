@@ -2,7 +2,7 @@
 import { hexId } from "@quorate/base";
 import {
   lineageOf,
-  recordedFacts,
+  copyFieldsFromRecord,
   withName,
   type FoundData,
   type MemberRecord,
@@ -70,7 +70,7 @@ export function surveyFromCopy(
       last,
       committed,
       revision: position.revision,
-      ...recordedFacts(record, identity.clusterId),
+      ...copyFieldsFromRecord(record, identity.clusterId),
       changes: copy.recentChanges(),
       isLogShort: copy.isLogShort,
     },

@@ -10,7 +10,7 @@ import { processMemory, residentBytes } from "@quorate/memory";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { NodeOptions } from "../options";
 
-export function machineFacts(
+export function collectMachineStatus(
   options: NodeOptions,
   meters: ThreadMeters,
   disk: MachineFacts["disk"],

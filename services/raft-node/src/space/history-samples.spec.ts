@@ -6,7 +6,7 @@ import {
   nextRoomAt,
   spaceCompaction,
   withSample,
-  type HistoryFacts,
+  type HistoryState,
   type HistorySample,
   type RevisionAge,
   type StoreSize,
@@ -19,7 +19,7 @@ function sample(seconds: number, revision: number, writtenBytes: number): Histor
 }
 
 /** A store that got ten revisions of ten bytes every 100 seconds, up to revision 80. */
-function factsAt(seconds: number, changes: Partial<Record<keyof HistoryFacts, unknown>> = {}): HistoryFacts {
+function factsAt(seconds: number, changes: Partial<Record<keyof HistoryState, unknown>> = {}): HistoryState {
   return {
     samples: Array.from({ length: 9 }, (_, at) => sample(100 * at, 10 * at, 100 * at)),
     present: sample(seconds, 80, 800),
@@ -28,11 +28,11 @@ function factsAt(seconds: number, changes: Partial<Record<keyof HistoryFacts, un
     compactRevision: 0,
     freedRevision: 0,
     ...changes,
-  } as HistoryFacts;
+  } as HistoryState;
 }
 
 describe("spaceCompaction", () => {
-  it.each<[string, HistoryFacts, number | undefined]>([
+  it.each<[string, HistoryState, number | undefined]>([
     ["keeps all history that fits", factsAt(9000, { storedBytes: 750 }), undefined],
     ["frees the excess and a step", factsAt(9000), 10],
     ["frees more if the excess is larger", factsAt(9000, { storedBytes: 990 }), 29],

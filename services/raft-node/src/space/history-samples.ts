@@ -29,7 +29,7 @@ export interface SpacePolicy {
 }
 
 /** What a member knows about its store's history, as the input for the estimates below. */
-export interface HistoryFacts {
+export interface HistoryState {
   /** Oldest first. */
   readonly samples: readonly HistorySample[];
   readonly present: HistorySample;
@@ -53,7 +53,7 @@ const SAMPLES_MAX = 1024;
 
 /** Returns the revision to compact to now, if any: the oldest one that is likely to free enough, also for the quotas of prefixes. */
 export function spaceCompaction(
-  history: HistoryFacts,
+  history: HistoryState,
   { quotaBytes, keptMs }: SpacePolicy,
 ): Revision | undefined {
   const { samples, present, storedBytes, compactRevision, freedRevision, reliefRevision } = history;
@@ -71,19 +71,19 @@ export function spaceCompaction(
 }
 
 /** Estimates the bytes that a compaction of everything would free. */
-export function historyBytesOf(history: HistoryFacts): number {
+export function historyBytesOf(history: HistoryState): number {
   const writtenBytes = history.present.writtenBytes - writtenUpTo(history, history.freedRevision);
   return Math.max(0, Math.min(history.storedBytes - history.liveBytes, writtenBytes));
 }
 
 /** Estimates the bytes that must stay: the current keys, and the history that is too young. */
-export function keptBytesOf(history: HistoryFacts, { keptMs }: SpacePolicy): number {
+export function keptBytesOf(history: HistoryState, { keptMs }: SpacePolicy): number {
   const youngBytes = writtenSince(history, history.present.at - keptMs);
   return history.storedBytes - Math.max(0, historyBytesOf(history) - youngBytes);
 }
 
 /** Returns the time at which enough history will be old enough for a compaction to free `EXTRA_FREE_FRACTION` of the quota. */
-export function nextRoomAt(history: HistoryFacts, { quotaBytes, keptMs }: SpacePolicy): number {
+export function nextRoomAt(history: HistoryState, { quotaBytes, keptMs }: SpacePolicy): number {
   const targetWrittenBytes = writtenUpTo(history, history.freedRevision) + EXTRA_FREE_FRACTION * quotaBytes;
   return (history.samples.find(({ writtenBytes }) => writtenBytes >= targetWrittenBytes) ?? history.present).at + keptMs;
 }
@@ -131,19 +131,19 @@ export function withSample(
 }
 
 /** Estimates the bytes written since `time`. If that is before the first sample, only the bytes since that sample count. */
-function writtenSince({ samples, present }: HistoryFacts, time: number): number {
+function writtenSince({ samples, present }: HistoryState, time: number): number {
   const before = samples.findLast(({ at }) => at <= time) ?? samples[0] ?? present;
   return present.writtenBytes - before.writtenBytes;
 }
 
-function writtenUpTo(history: HistoryFacts, revision: Revision): number {
+function writtenUpTo(history: HistoryState, revision: Revision): number {
   return interpolate(history, "revision", revision, "writtenBytes");
 }
 
 type Axis = "revision" | "writtenBytes";
 
 /** Converts a revision to the bytes written up to it, or the reverse. All revisions between two samples are taken to be equally large. */
-function interpolate({ samples, present }: HistoryFacts, inputAxis: Axis, value: number, outputAxis: Axis): number {
+function interpolate({ samples, present }: HistoryState, inputAxis: Axis, value: number, outputAxis: Axis): number {
   const next = samples.findIndex((sample) => sample[inputAxis] >= value);
   const from = next === -1 ? samples.at(-1) : samples[next - 1];
   const to = next === -1 ? present : samples[next]!;

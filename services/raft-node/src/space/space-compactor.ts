@@ -28,7 +28,7 @@ import {
   nextRoomAt,
   spaceCompaction,
   withSample,
-  type HistoryFacts,
+  type HistoryState,
   type HistorySample,
   type RevisionAge,
   type SpacePolicy,
@@ -200,7 +200,7 @@ export class SpaceCompactor {
     return { at, revision: this.#size.revision, writtenBytes: this.#writtenBytes };
   }
 
-  #historyState(): HistoryFacts {
+  #historyState(): HistoryState {
     return {
       ...this.#size,
       samples: this.#samples,
@@ -221,7 +221,7 @@ export class SpaceCompactor {
       this.#samples = withSample(this.#samples, present, this.#freedRevision);
   }
 
-  #notifyGateways(history: HistoryFacts): void {
+  #notifyGateways(history: HistoryState): void {
     const now = history.present.at;
     const compactableAt = Math.max(now, nextRoomAt(history, this.policy));
     const freeBytes = this.#freeBytes;

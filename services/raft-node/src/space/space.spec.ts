@@ -243,9 +243,9 @@ describe("the log", () => {
     const bench = new Bench(undefined);
     bench.run(1000, 100);
     bench.run(10, 10_000);
-    expect(bench.space.facts).toEqual({ compaction: "off", keptBytes: 200_000, secondsLeft: 80 });
+    expect(bench.space.status).toEqual({ compaction: "off", keptBytes: 200_000, secondsLeft: 80 });
     bench.run(300, 0);
-    expect(bench.space.facts.secondsLeft).toBeUndefined();
+    expect(bench.space.status.secondsLeft).toBeUndefined();
   });
 
   it("names the prefix that most writes share, or none", () => {

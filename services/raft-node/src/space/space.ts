@@ -54,7 +54,7 @@ export class Space {
     this.#compactedAt = opened.position.compactRevision > 0 ? dependencies.clock.now() : -Infinity;
   }
 
-  get facts(): SpaceFacts {
+  get status(): SpaceFacts {
     return this.#statusAt(this.#retainedBytes, this.dependencies.clock.now());
   }
 

@@ -14,7 +14,7 @@ import { FormerObjects } from "./former-objects";
 import { ProgressNotes } from "./progress-notes";
 import { WitnessClient } from "./witness-answers";
 import { WitnessChanges } from "./witness-changes";
-import { witnessFactsOf } from "./witness-facts";
+import { computeWitnessStatus } from "./witness-facts";
 import { WitnessMessages, type WitnessResponse, type WitnessQuestion } from "./witness-messages";
 import { judgeStop, mayDeleteFormerObjects } from "./witness-rules";
 
@@ -103,12 +103,12 @@ export class NodeWitness {
   }
 
   /** The witness's status as this voter sees it. `undefined` without a witness, and at a member without a vote. */
-  get facts(): WitnessFacts | undefined {
+  get status(): WitnessFacts | undefined {
     const { address, failure: changeFailure } = this.changes;
     const { configuration } = this.#membership;
     if (address === "" || !isVoter(configuration, this.options.memberId)) return undefined;
     const { witness: leading, leader } = this.dependencies.status();
-    return witnessFactsOf({
+    return computeWitnessStatus({
       address,
       configuration,
       hasLeader: leader !== undefined,
@@ -135,7 +135,7 @@ export class NodeWitness {
 
   /** Whether this member has just started or joined, and couldn't serve alone yet. A rolling update must not stop the other half then. */
   get awaitsRenewal(): boolean {
-    const { facts: status } = this;
+    const { status } = this;
     if (!this.#isInUse || status === undefined) {
       // A member that is ready stays so. Only a learner has its first vote still to come.
       if (isVoter(this.#membership.configuration, this.options.memberId))
@@ -239,7 +239,7 @@ export class NodeWitness {
     const { clock, status } = this.dependencies;
     const { memberId: member, electionTimeoutMs } = this.options;
     const deadline = clock.now() + STOP_WAIT_ELECTION_TIMEOUTS * electionTimeoutMs;
-    while (this.#isInUse && this.facts !== undefined && clock.now() < deadline) {
+    while (this.#isInUse && this.status !== undefined && clock.now() < deadline) {
       const { leader } = status();
       if (leader === undefined) return;
       const response = await this.#messages.ask(leader, { kind: "witness-stop", member }, electionTimeoutMs);

@@ -1,5 +1,5 @@
 import type { MemberId } from "@quorate/raft";
-import { witnessFactsOf } from "./witness-facts";
+import { computeWitnessStatus } from "./witness-facts";
 
 const voters = [1n, 2n] as MemberId[];
 const configuration = {
@@ -19,7 +19,7 @@ describe("a voter in a change of the object", () => {
       { state: "claimed", object: "new" },
     ],
   ])("reports the claims %p as %j", (claims, expected) => {
-    const facts = witnessFactsOf({
+    const facts = computeWitnessStatus({
       ...{ address: "s3://b", configuration, hasLeader: true, leading: undefined, changeFailure: undefined },
       seen: (object) => ({
         object: claims[object] ? { kind: "claimed", half: claims[object] } : { kind: "open", version: "" },

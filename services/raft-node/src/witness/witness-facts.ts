@@ -17,7 +17,7 @@ export interface WitnessKnowledge {
 }
 
 /** Returns what a voter reports to health, `doctor` and the metrics. */
-export function witnessFactsOf(knowledge: WitnessKnowledge): WitnessFacts {
+export function computeWitnessStatus(knowledge: WitnessKnowledge): WitnessFacts {
   const { configuration, hasLeader, seen } = knowledge;
   // A follower that lags is behind the notes for a moment, and then has a leader.
   const isBehind =

@@ -45,7 +45,7 @@ export interface LeaseExpiry {
   readonly notBefore: number;
 }
 
-export interface LinearizabilityFacts {
+export interface LinearizabilityStatistics {
   readonly partitions: number;
   readonly operations: number;
   readonly steps: number;
@@ -65,7 +65,7 @@ export function checkLinearizable(
   operations: readonly Operation[],
   expiries: readonly LeaseExpiry[] = [],
   limits: SearchLimits = SEARCH_LIMITS,
-): LinearizabilityFacts {
+): LinearizabilityStatistics {
   const relevant = relevantOperations(operations).filter((operation) => !isSerializable(operation));
   const identities = new VersionIdentities(relevant);
   const expiryOperations = expiries.map(({ lease, notBefore }): Operation => ({

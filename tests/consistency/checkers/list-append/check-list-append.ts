@@ -6,7 +6,7 @@ import { dependencyGraph } from "./dependency-graph";
 import { listTransactions } from "./list-transactions";
 import { versionOrders } from "./version-orders";
 
-export interface ListAppendFacts {
+export interface ListAppendStatistics {
   readonly transactions: number;
   readonly elements: number;
   readonly dependencies: number;
@@ -20,7 +20,7 @@ export interface ListAppendFacts {
  * @param operations Only transactions and ranges are checked. All must be on lists.
  * @throws {HistoryViolation} The message has the worst anomaly and its cycle.
  */
-export function checkListAppend(operations: readonly Operation[]): ListAppendFacts {
+export function checkListAppend(operations: readonly Operation[]): ListAppendStatistics {
   const transactions = listTransactions(operations);
   const { orders, anomalies } = versionOrders(transactions);
   if (anomalies.length > 0) {

@@ -36,7 +36,7 @@ import { withAge } from "./queue-sampler";
 import type { QuotaSampler } from "./quota-sampler";
 import { eventsIn, timesIn } from "./timeline";
 import { LastSeenServices, shownBrokerName } from "./last-seen-services";
-import { lineageFactsOf } from "./lineage-facts";
+import { summarizeLineage } from "./lineage-facts";
 import { UsageGrowth } from "./usage-growth";
 
 export interface InspectionApiDependencies {
@@ -211,7 +211,7 @@ export class InspectionApi {
     const lostBroker = isWithoutBroker &&
       this.#broker && { ...this.#broker, name: shownBrokerName(this.#broker.name) };
     const details = { ...overview.details, quotas: quotas.fullest, queues, services, activity, lostBroker };
-    const lineage = lineageFactsOf(this.dependencies.lineage());
+    const lineage = summarizeLineage(this.dependencies.lineage());
     return {
       ...overview,
       cluster: this.dependencies.clusterName,

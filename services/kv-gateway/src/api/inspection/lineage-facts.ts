@@ -3,7 +3,7 @@ import type { LineageFacts } from "@quorate/inspection";
 import type { LeaderNotice } from "@quorate/wire";
 
 /** Summarizes a lineage for the overview: its identity, and the cluster that it was restored or recovered from. */
-export function lineageFactsOf(lineage: LeaderNotice["lineage"]): LineageFacts | undefined {
+export function summarizeLineage(lineage: LeaderNotice["lineage"]): LineageFacts | undefined {
   if (lineage === undefined) return undefined;
   const { mark, origin, restoredIndex, ancestors } = lineage;
   const [ancestor] = ancestors;

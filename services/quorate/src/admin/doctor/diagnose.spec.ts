@@ -8,7 +8,7 @@ import {
   type Overview,
   type OverviewDetails,
 } from "@quorate/inspection";
-import { diagnose, type ClusterFacts, type ExaminedMember } from "./diagnose";
+import { diagnose, type DiagnosisInput, type ExaminedMember } from "./diagnose";
 
 const GIB = 2 ** 30;
 const state = {
@@ -34,7 +34,7 @@ function member(id: number, status: Partial<MemberStatus> | string = {}, isLearn
   };
 }
 
-const sound: ClusterFacts = {
+const sound: DiagnosisInput = {
   members: [member(1), member(2), member(3)],
   overview: undefined,
   alarms: [],
@@ -42,7 +42,7 @@ const sound: ClusterFacts = {
   shape: [],
   others: [],
 };
-const troubles = (facts: Partial<ClusterFacts>): string[] =>
+const troubles = (facts: Partial<DiagnosisInput>): string[] =>
   diagnose({ ...sound, ...facts })
     .filter(({ state }) => state !== "ok")
     .map(({ state, subject, text }) => `${state} ${subject}: ${text}`);
@@ -51,7 +51,7 @@ const troubles = (facts: Partial<ClusterFacts>): string[] =>
 function withOverview(
   changes: readonly Partial<MemberOverview>[],
   more: Partial<Overview> = {},
-): ClusterFacts {
+): DiagnosisInput {
   const listed = changes.map((change, at): MemberOverview => ({
     ...{
       id: `${at + 1}`,
@@ -275,7 +275,7 @@ describe("quorate doctor", () => {
   });
 });
 
-describe.each<[string, (backups: BackupFacts) => ClusterFacts]>([
+describe.each<[string, (backups: BackupFacts) => DiagnosisInput]>([
   ["the agent's answer", (backups) => ({ ...sound, backups })],
   [
     "the overview",

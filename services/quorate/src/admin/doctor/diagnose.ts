@@ -38,7 +38,7 @@ export interface ExaminedMember {
 }
 
 /** Everything that `quorate doctor` has collected about a cluster. */
-export interface ClusterFacts {
+export interface DiagnosisInput {
   /** The cluster overview. `undefined` for etcd, which has none. */
   readonly overview: Overview | undefined;
   readonly members: readonly ExaminedMember[];
@@ -57,7 +57,7 @@ export interface ClusterFacts {
 const SEVERITY: Readonly<Record<Finding["state"], number>> = { error: 0, warning: 1, ok: 2 };
 
 /** Returns the findings about a cluster that has a leader, the worst first. `problemsOf` finds the problems, as it does for the web UI. This file adds only the "ok" findings, and what only `quorate doctor` can detect. */
-export function diagnose(input: ClusterFacts): Finding[] {
+export function diagnose(input: DiagnosisInput): Finding[] {
   const overview = input.overview ?? overviewFromStatuses(input);
   const { members } = overview;
   // Without an overview, a member that can't be queried from here may still be running, so it isn't judged.
@@ -90,7 +90,7 @@ export function diagnose(input: ClusterFacts): Finding[] {
 }
 
 /** Builds an overview from the members' statuses, for a cluster that provides none. */
-function overviewFromStatuses({ members, alarms }: ClusterFacts): BasicOverview {
+function overviewFromStatuses({ members, alarms }: DiagnosisInput): BasicOverview {
   const committed = maxOf(members.map(({ status }) => status?.raftIndex ?? 0));
   return {
     time: Date.now(),
@@ -115,7 +115,7 @@ function overviewFromStatuses({ members, alarms }: ClusterFacts): BasicOverview 
   };
 }
 
-function majorityFinding(overview: BasicOverview, input: ClusterFacts): Finding {
+function majorityFinding(overview: BasicOverview, input: DiagnosisInput): Finding {
   const { voters, up, spare, state } = reserveOf(overview.members);
   const examined = input.members.filter(({ member }) =>
     hasVote({ role: roleOfLearnerFlag(member.isLearner) }),
@@ -224,7 +224,7 @@ function serviceFindings({ details, time }: BasicOverview): Finding[] {
   ];
 }
 
-function backupFindings({ overview, backups, isOfKubernetes }: ClusterFacts): Finding[] {
+function backupFindings({ overview, backups, isOfKubernetes }: DiagnosisInput): Finding[] {
   if (backups === undefined) return [];
   if ("silence" in backups && isOfKubernetes === true)
     return [

@@ -26,7 +26,7 @@ import { homeStatus } from "../../connection/silent-home";
 import { withEtcdctlVariables } from "../../endpoints/endpoint-settings";
 import { parseOutputFormat } from "../../output/output-format";
 import { brokerPingFindings } from "./broker-pings";
-import { diagnose, type ClusterFacts, type ExaminedMember } from "./diagnose";
+import { diagnose, type DiagnosisInput, type ExaminedMember } from "./diagnose";
 import { measurePings } from "./measure-pings";
 import {
   keptBySilentMembers,
@@ -213,7 +213,7 @@ function examineMember(member: Member, { probes, status: ownStatus, overview }: 
  *
  * @returns `undefined` at a client address that leads to no broker, and for a development cluster, which needs no backups.
  */
-async function fetchBackupStatus(flags: OutputFlags, connection: ReachedCluster): Promise<ClusterFacts["backups"]> {
+async function fetchBackupStatus(flags: OutputFlags, connection: ReachedCluster): Promise<DiagnosisInput["backups"]> {
   if (connection.isDevelopment) return undefined;
   const isInstalled = installationOf(flags) !== undefined;
   if (connection.servers.length === 0 && !isInstalled) return undefined;

@@ -1,6 +1,6 @@
 import type { GatewaySecurity, OpenAddressFacts } from "@quorate/inspection";
 import { SHIPPED_VERSIONS } from "@quorate/member";
-import { securityFindings, type SecurityFacts } from "./security";
+import { securityFindings, type SecurityInput } from "./security";
 
 const CLOSED: GatewaySecurity = {
   openAddresses: [],
@@ -10,16 +10,16 @@ const CLOSED: GatewaySecurity = {
   brokerVersion: SHIPPED_VERSIONS["nats-server"],
 };
 const backup = { revision: 1, createdAt: 1, bytes: 1 };
-const both = (security: Partial<GatewaySecurity>): Partial<SecurityFacts> => ({
+const both = (security: Partial<GatewaySecurity>): Partial<SecurityInput> => ({
   gateways: ["m1", "m2"].map((name) => ({ name, security: { ...CLOSED, ...security } })),
 });
-const open = (url: string, isFor: OpenAddressFacts["isFor"]): Partial<SecurityFacts> => ({
+const open = (url: string, isFor: OpenAddressFacts["isFor"]): Partial<SecurityInput> => ({
   gateways: [{ name: "m1", security: { ...CLOSED, openAddresses: [{ url, isFor }] } }],
 });
 const USERS_OFF = "authentication is off";
 
 describe("the part of quorate doctor on security", () => {
-  it.each<[string, Partial<SecurityFacts>, string[]]>([
+  it.each<[string, Partial<SecurityInput>, string[]]>([
     ["a closed cluster", {}, []],
     ["certificates in place of users", { ...both({ hasAuditLog: false }), hasUsers: false }, []],
     ["no users and unknown addresses", { hasUsers: false, gateways: undefined }, [USERS_OFF, "not examined"]],

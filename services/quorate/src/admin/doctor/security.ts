@@ -4,7 +4,7 @@ import { oldProgramAdvice, validityFinding } from "@quorate/member";
 import type { EndpointFlags } from "../../endpoints/endpoint-flags";
 import { shakeHands } from "./handshake";
 
-export interface SecurityFacts {
+export interface SecurityInput {
   /** Whether authentication is enabled. `undefined` if the cluster doesn't report it. */
   readonly hasUsers: boolean | undefined;
   /** The gateways' security settings. `undefined` if the caller isn't root, or the cluster has no overview. */
@@ -17,7 +17,7 @@ export interface SecurityFacts {
 const SUBJECT = "security";
 
 /** Returns the security findings of `quorate doctor`. Anything that couldn't be checked is a warning too. */
-export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }: SecurityFacts): Finding[] {
+export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }: SecurityInput): Finding[] {
   const gatewaySettings = (gateways ?? []).map(({ name, security }) => ({ name, ...security }));
   // If every client needs a certificate, users are optional. Kubernetes works this way, and keeps its own audit log.
   const trustsCertificates =
@@ -117,7 +117,7 @@ function oldPrograms(
 }
 
 function uncheckedAdvice(
-  gateways: SecurityFacts["gateways"],
+  gateways: SecurityInput["gateways"],
   memberNames: readonly string[],
 ): Advice | undefined {
   const notExamined = "addresses, audit logs and programs were not examined";

@@ -1,5 +1,5 @@
 import { KeyValue } from "@quorate/client";
-import { objectionTo, type OriginFacts } from "./snapshot-origin";
+import { objectionTo, type OriginEvidence } from "./snapshot-origin";
 
 function version(value: string, modRevision = 5): KeyValue {
   return new KeyValue({
@@ -12,14 +12,14 @@ function version(value: string, modRevision = 5): KeyValue {
   });
 }
 
-const equal = (value: string): OriginFacts["sample"] => [{ live: version(value), saved: version(value) }];
-const STRANGERS: OriginFacts = {
+const equal = (value: string): OriginEvidence["sample"] => [{ live: version(value), saved: version(value) }];
+const STRANGERS: OriginEvidence = {
   ...{ snapshotRevision: 10, liveRevision: 20, snapshotUid: undefined, liveUid: undefined },
   ...{ sample: equal("v"), sharesMember: false },
 };
 const SAME_UID = { snapshotUid: "a", liveUid: "a" };
 
-it.each<[string, Partial<OriginFacts>]>([
+it.each<[string, Partial<OriginEvidence>]>([
   ["the same kube-system, after all members were replaced", SAME_UID],
   ["an equal ciphertext", { sample: equal("k8s:enc:aescbc:v1:a:random") }],
   [
@@ -31,7 +31,7 @@ it.each<[string, Partial<OriginFacts>]>([
   expect(objectionTo({ ...STRANGERS, ...facts })).toBeUndefined();
 });
 
-it.each<[string, Partial<OriginFacts>, string]>([
+it.each<[string, Partial<OriginEvidence>, string]>([
   [
     "another kube-system at the same addresses",
     { snapshotUid: "a", liveUid: "b", sharesMember: true },

@@ -14,7 +14,7 @@ import { isSameVersion, liveSample } from "./backup-pages";
 import { currentHeader, isReadable, unless, type KeySelection } from "./cluster-reads";
 import type { Snapshot } from "./snapshot";
 
-export interface OriginFacts {
+export interface OriginEvidence {
   readonly snapshotRevision: number;
   readonly liveRevision: number;
   /** The UID of the namespace `kube-system` in the snapshot. `undefined` if that namespace is missing or encrypted. */
@@ -31,7 +31,7 @@ type Client = Pick<QuorateClient, "get" | "range" | "pages" | "members">;
 const NEWEST_KEYS = 50;
 
 /** Returns why the snapshot must not be used, or `undefined` if it is from the cluster's past. */
-export function objectionTo(evidence: OriginFacts): string | undefined {
+export function objectionTo(evidence: OriginEvidence): string | undefined {
   const { snapshotRevision, liveRevision, snapshotUid, liveUid, sample } = evidence;
   const hasUids = snapshotUid !== undefined && liveUid !== undefined;
   if (hasUids && snapshotUid !== liveUid)
@@ -39,7 +39,7 @@ export function objectionTo(evidence: OriginFacts): string | undefined {
   const foreignText = "is of another cluster, or of a state that a restore has given up";
   if (snapshotRevision > liveRevision)
     return `${foreignText}: it has revision ${snapshotRevision}, and this cluster only ${liveRevision}`;
-  const isUnchanged = ({ live }: OriginFacts["sample"][number]): boolean =>
+  const isUnchanged = ({ live }: OriginEvidence["sample"][number]): boolean =>
     live.modRevision <= snapshotRevision;
   const mismatch = sample.find((pair) =>
     isUnchanged(pair)

@@ -4,7 +4,7 @@ import {
   BACKUP,
   planRecovery,
   type RecoveryResponses,
-  type RecoveryFacts,
+  type RecoveryInput,
   type RecoveryQuestion,
   type RecoveryStep,
   type Survey,
@@ -136,7 +136,7 @@ class RecoveryRunner {
           : countOf("--bump-revision", flags.bumpRevision, RESTORED_REVISION_MAX),
     };
     const revisionAfter = (newest: number): number => revisionAfterFailover(newest, Date.now());
-    let gathered: Pick<RecoveryFacts, "responses" | "confirmed"> = { responses: {} };
+    let gathered: Pick<RecoveryInput, "responses" | "confirmed"> = { responses: {} };
     for (;;) {
       const step: RecoveryStep = planRecovery({
         ...gathered,

@@ -7,7 +7,7 @@ import {
   mostUpToDateFirst,
   buildSurvey,
   membersToAsk,
-  recordedFacts,
+  copyFieldsFromRecord,
   type FoundData,
   type Gap,
   type KnownMember,
@@ -201,7 +201,7 @@ async function queryRetiredCopy(
     if (response === undefined) continue;
     const { record, clusterId, ...copy } = decodeRetiredCopy(response);
     const where = "retired, on another machine or directory";
-    return { copy: { ...copy, ...recordedFacts(record, clusterId), name, memberId: id, where } };
+    return { copy: { ...copy, ...copyFieldsFromRecord(record, clusterId), name, memberId: id, where } };
   }
   return undefined;
 }

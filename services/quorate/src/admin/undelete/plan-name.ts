@@ -5,7 +5,7 @@ import { usageError } from "../../terminal/command-error";
 import type { Moment } from "../past/as-of";
 import type { PastKeys } from "../past/past-keys";
 
-export interface PlanFacts {
+export interface PlanIdentity {
   readonly source: PastKeys["source"];
   readonly pastRevision: number;
   readonly plannedAt: number;
@@ -27,7 +27,7 @@ const PLAN_NAME =
   /^(?<source>history|backups|snapshot)-(?<past>[1-9]\d{0,15})-(?<plannedAt>[1-9]\d{0,15})-(?<checksum>[0-9a-f]{4})(?:-(?<time>\d{1,15}))?(?<unseen>-unseen)?$/;
 
 export function planName(
-  { source, pastRevision, plannedAt, isUnseen: isUnreviewed }: PlanFacts,
+  { source, pastRevision, plannedAt, isUnseen: isUnreviewed }: PlanIdentity,
   request: PlanRequest,
 ): string {
   const { moment } = request;
@@ -50,14 +50,14 @@ export function pinnedMoment(moment: Moment, name: string | undefined): Moment {
  *
  * @throws {CommandError} The plan was made for another request.
  */
-export function planNamed(name: string, request: PlanRequest): PlanFacts {
+export function planNamed(name: string, request: PlanRequest): PlanIdentity {
   const { source, past, plannedAt, checksum, unseen } = planNameParts(name);
   if (checksum !== checksumOf(request))
     throw usageError(
       "That plan was made for other keys, or for another --as-of, --replace, --rerun or cluster. Nothing was changed. Give the same again, or leave --plan out.",
     );
   return {
-    source: source as PlanFacts["source"],
+    source: source as PlanIdentity["source"],
     pastRevision: Number(past),
     plannedAt: Number(plannedAt),
     isUnseen: unseen !== undefined,

@@ -8,7 +8,7 @@ import { otherOwnerKeys } from "./ownership";
 import { currentHeader, isReadable, unless, versionAt, type KeySelection } from "../past/cluster-reads";
 import type { PastKeys } from "../past/past-keys";
 import { keyUseOf, planUndo, type LiveObject, type Surroundings, type UndoPlan } from "./undo-plan";
-import { isWrite, stepFor, type KeyFacts, type UndoRequest, type UndoStep } from "./undo-step";
+import { isWrite, stepFor, type KeyVersions, type UndoRequest, type UndoStep } from "./undo-step";
 import type { ValueSpool } from "./value-spool";
 
 export interface PlanReading extends UndoRequest {
@@ -87,7 +87,7 @@ export async function readPlan(
       plannedAt: earlierPlanAt ?? liveRevision,
       doubtUntil: latestRevision > pastRevision ? latestRevision : undefined,
     };
-    const reads = page.keyValues.map(async (pastKeyValue): Promise<KeyFacts> => ({
+    const reads = page.keyValues.map(async (pastKeyValue): Promise<KeyVersions> => ({
       ...common,
       ...(past.deletions
         ? { live: undefined }
@@ -147,7 +147,7 @@ async function liveVersions(
   plannedAt: number,
   { kubernetesPrefix, onlyMissing }: UndoRequest,
   client: Client,
-): Promise<Pick<KeyFacts, "live" | "first" | "planned">> {
+): Promise<Pick<KeyVersions, "live" | "first" | "planned">> {
   const live = await withRetries((options) => client.get(past.key, { ...options, revision: liveRevision }));
   if (live === undefined || onlyMissing) return { live };
   const isLater = live.modRevision > plannedAt;

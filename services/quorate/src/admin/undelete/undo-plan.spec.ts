@@ -5,7 +5,7 @@ import { kubernetesObjectOf } from "./kubernetes-objects";
 import { otherOwnerKeys } from "./ownership";
 import { lossOf } from "./result-check";
 import { isMissed, keyUseOf, planUndo, unconfirmed, type Surroundings, type UndoPlan } from "./undo-plan";
-import { isWrite, stepFor, type KeyFacts, type UndoRequest, type UndoStep } from "./undo-step";
+import { isWrite, stepFor, type KeyVersions, type UndoRequest, type UndoStep } from "./undo-step";
 
 const PAST_REVISION = 10;
 const PLANNED_AT = 50;
@@ -51,7 +51,7 @@ function stored(path: string, fields: Fields = {}): KeyValue {
   return new KeyValue({ key, value: Buffer.from(value), createRevision, modRevision, version, lease });
 }
 
-type Options = Partial<UndoRequest & Surroundings & Omit<KeyFacts, "past" | "live">>;
+type Options = Partial<UndoRequest & Surroundings & Omit<KeyVersions, "past" | "live">>;
 
 function planOf(past: readonly KeyValue[], live: readonly KeyValue[] = [], options: Options = {}): UndoPlan {
   const request = {

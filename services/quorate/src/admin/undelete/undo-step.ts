@@ -67,7 +67,7 @@ export interface UndoRequest {
 }
 
 /** The versions of one key, from which its undo step is decided. */
-export interface KeyFacts {
+export interface KeyVersions {
   readonly past: KeyValue;
   readonly live: KeyValue | undefined;
   /** No key that has changed after this revision is written. */
@@ -87,7 +87,7 @@ const WITHOUT_STATUS = ["secrets", "configmaps", "serviceaccounts", "roles", "ro
 const LISTED_KEYS_MAX = 10;
 
 /** Decides what an undo does with one key. Returns no step if the key still has its old value, and a step with `writtenAt` if an interrupted attempt at the same plan has written it. */
-export function stepFor(versions: KeyFacts, request: UndoRequest): UndoStep | undefined {
+export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep | undefined {
   const { past, live, plannedAt, planned, doubtUntil: uncertainUntil } = versions;
   if (
     live !== undefined &&
@@ -128,7 +128,7 @@ export function stepFor(versions: KeyFacts, request: UndoRequest): UndoStep | un
 }
 
 function actionForMissing(
-  { past, wasDeletedLater }: KeyFacts,
+  { past, wasDeletedLater }: KeyVersions,
   object: KubernetesObject | undefined,
   request: UndoRequest,
 ): UndoAction {

@@ -22,7 +22,7 @@ import { requireWritableKeys } from "./long-keys";
 import { namespaceWarnings, type Namespace } from "./namespace-notes";
 import { currentHeader, type KeySelection } from "../past/cluster-reads";
 import { pastKeys, type PastKeys } from "../past/past-keys";
-import { pinnedMoment, planName, planNamed, type PlanFacts } from "./plan-name";
+import { pinnedMoment, planName, planNamed, type PlanIdentity } from "./plan-name";
 import { readPlan, type ReadPlan } from "./read-plan";
 import { checkResult } from "./result-check";
 import { isSnapshotFile, Snapshot } from "../past/snapshot";
@@ -54,7 +54,7 @@ interface PastSelection {
   /** The time or revision to go back to. `undefined`: only missing keys are restored. */
   readonly moment: Moment | undefined;
   /** The earlier plan that `--plan` names. */
-  readonly earlier: PlanFacts | undefined;
+  readonly earlier: PlanIdentity | undefined;
 }
 
 /** The user is told if a write takes longer than this, because its retries may take minutes. */
