@@ -97,7 +97,7 @@ class StatusConnections implements AsyncDisposable {
   of(member: string): Promise<NatsCaller> {
     const { cluster } = this;
     const key = this.#keyOf(member);
-    const caller = this.#open.get(key) ?? cluster.askAt?.(member) ?? NatsCaller.connect(cluster.brokerUrl);
+    const caller = this.#open.get(key) ?? cluster.connectAsAdmin?.(member) ?? NatsCaller.connect(cluster.brokerUrl);
     this.#open.set(key, caller);
     return caller;
   }
@@ -107,7 +107,7 @@ class StatusConnections implements AsyncDisposable {
    * request opens another one.
    */
   async forget(member: string): Promise<void> {
-    if (this.cluster.askAt === undefined) return;
+    if (this.cluster.connectAsAdmin === undefined) return;
     const caller = this.#open.get(member);
     this.#open.delete(member);
     await close(caller);
@@ -118,7 +118,7 @@ class StatusConnections implements AsyncDisposable {
   }
 
   #keyOf(member: string): string {
-    return this.cluster.askAt === undefined ? "" : member;
+    return this.cluster.connectAsAdmin === undefined ? "" : member;
   }
 }
 

@@ -89,7 +89,7 @@ export interface AddressedCluster extends Pick<
    * Only for brokers that restrict who may ask a member for its status: opens a connection to the member's broker as a
    * user with this permission.
    */
-  askAt?(member: string): Promise<NatsCaller>;
+  connectAsAdmin?(member: string): Promise<NatsCaller>;
 }
 
 /**
@@ -198,7 +198,7 @@ export class QuorateCluster implements AsyncDisposable {
   }
 
   /** Connects like a service, which may send requests to every member. */
-  askAt(): Promise<NatsCaller> {
+  connectAsAdmin(): Promise<NatsCaller> {
     const { authenticator } = this.serviceAccess;
     return NatsCaller.connect(this.brokerUrl, authenticator && { authenticator });
   }

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { systemClock, utf8 } from "@quorate/base";
 import type { RequestResult, Transport } from "@quorate/transport";
 import {
-  askBroker,
+  fetchBrokerInfo,
   brokerAccess,
   loginOf,
   NatsTransport,
@@ -181,7 +181,7 @@ describe("with TLS", () => {
     for (const isFirst of [true, false]) {
       await restartWith(config(isFirst));
       expect(await respondedAt()).toBe("none");
-      expect(await askBroker(broker.url, 5000, settings())).toMatchObject({
+      expect(await fetchBrokerInfo(broker.url, 5000, settings())).toMatchObject({
         payloadBytesMax: 2 ** 20,
         isHandshakeFirst: isFirst,
       });

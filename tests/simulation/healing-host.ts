@@ -4,7 +4,7 @@ import type { MemberId } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import type { Subjects } from "@quorate/wire";
 import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
-import { askLeader } from "../../services/raft-node/src/healing/ask-leader";
+import { queryLeader } from "../../services/raft-node/src/healing/ask-leader";
 import type { SimulatedMember } from "./simulated-member";
 
 /** What a host's data directory holds: an id that has asked to join, and the member once that was granted. */
@@ -90,7 +90,7 @@ export class HealingHost {
     this.#isRequestingAdmission = true;
     const transport = network.connect(this.#machine);
     const request = { kind: "admit", applicant, isTrial: formerId !== undefined } as const;
-    const verdict = await askLeader(request, { transport, subjects, clock: time });
+    const verdict = await queryLeader(request, { transport, subjects, clock: time });
     await pause(RETRY_MS, time);
     if (this.#process !== process) return;
     network.crash(this.#machine);

@@ -1,7 +1,7 @@
 import { randomInteger } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
 import { Subjects } from "@quorate/wire";
-import { askMember } from "../../services/raft-node/src/healing/ask-leader";
+import { sendHealMessage } from "../../services/raft-node/src/healing/ask-leader";
 import { encodeHealMessage } from "../../services/raft-node/src/healing/heal-messages";
 import { HealingCluster, SPARE_AFTER_MS, type HealingClusterOptions } from "./healing-cluster";
 import type { HealingHost, Volume } from "./healing-host";
@@ -159,7 +159,7 @@ describe("a simulated cluster that heals", () => {
     );
     // Only the witness hears the other cluster, and would keep the dead voter.
     cluster.network.faults.cut(cluster.leader!.name, "other");
-    const surveyResponse = askMember(followers(cluster)[1]!.member!.id, { kind: "survey", history, about: [] }, 1000, {
+    const surveyResponse = sendHealMessage(followers(cluster)[1]!.member!.id, { kind: "survey", history, about: [] }, 1000, {
       transport,
       subjects,
     });

@@ -33,7 +33,7 @@ interface RemainingTime {
 
 interface PendingRequest {
   readonly queries: readonly LeaseQuery[];
-  readonly askedAt: number;
+  readonly receivedAt: number;
 }
 
 /**
@@ -93,7 +93,7 @@ export class LeaseChecker {
   receives({ subject, reply, payload }: InboundMessage): void {
     if (reply === undefined || !/\.node\..*\.lease$/.test(subject) || this.#requests.has(reply)) return;
     const { queries } = decodeLeaseRequest(payload);
-    this.#requests.set(reply, { queries, askedAt: this.dependencies.clock.now() });
+    this.#requests.set(reply, { queries, receivedAt: this.dependencies.clock.now() });
   }
 
   /** @throws {HistoryViolation} */
@@ -105,7 +105,7 @@ export class LeaseChecker {
     if (response.kind === "refused") return;
     for (const [index, result] of response.results.entries()) {
       const { kind, id } = request.queries[index]!;
-      if (kind === "keep-alive" && result.ok) this.#renewed(id, result.bytes, request.askedAt);
+      if (kind === "keep-alive" && result.ok) this.#renewed(id, result.bytes, request.receivedAt);
     }
   }
 

@@ -98,7 +98,7 @@ export class LeaseHolder {
     time.setTimer(lease.ttlMs / 3, () => {
       const calledAt = time.now();
       const request = etcdserverpb.LeaseKeepAliveRequest.encode({ ID: wireId(parseLeaseId(lease)) }).finish();
-      this.dependencies.gateway.askLease({ kind: "keep-alive", bytes: request }, (outcome) => {
+      this.dependencies.gateway.queryLease({ kind: "keep-alive", bytes: request }, (outcome) => {
         if (outcome.kind === "ok") {
           const { TTL } = etcdserverpb.LeaseKeepAliveResponse.decode(outcome.bytes);
           if (saturatingNumber(TTL) === 0) {

@@ -16,7 +16,7 @@ const WITHOUT_QUORUM_MS_MAX = 2500;
 interface PendingRequest {
   readonly kind: "read" | "lease";
   readonly term: number;
-  readonly askedAt: number;
+  readonly receivedAt: number;
   /** The configurations at the time of the request. A leader that was frozen since then doesn't know later ones. */
   readonly isQuorum: IsQuorum;
 }
@@ -82,7 +82,7 @@ export class QuorumChecker {
     // A request that is delivered twice gets two responses, and the first may belong to the first delivery.
     if (this.#requests.has(key)) return;
     const { now, commits } = this.dependencies;
-    this.#requests.set(key, { kind, term, askedAt: now(), isQuorum: commits.isQuorum });
+    this.#requests.set(key, { kind, term, receivedAt: now(), isQuorum: commits.isQuorum });
   }
 
   /**
@@ -99,7 +99,7 @@ export class QuorumChecker {
     const request = this.#requests.get(key);
     if (request === undefined) return;
     this.#requests.delete(key);
-    const { kind, term, askedAt: receivedAt } = request;
+    const { kind, term, receivedAt } = request;
     const hasSentSince = this.#contactedSince(this.#sentAt, id, receivedAt);
     if (node!.status().term !== term || request.isQuorum(hasSentSince)) return;
     if (this.dependencies.commits.isQuorum(hasSentSince)) return;

@@ -119,7 +119,7 @@ export class SimulatedGateway {
     this.#call(this.#gateway.sites.failover, bytes, done);
   }
 
-  askLease({ kind, bytes }: RawLeaseQuery, done: ResponseCallback): void {
+  queryLease({ kind, bytes }: RawLeaseQuery, done: ResponseCallback): void {
     const { lease } = this.#gateway;
     this.#call(kind === "keep-alive" ? lease.keepAlive : lease.timeToLive, bytes, done);
   }

@@ -131,7 +131,7 @@ export function list(...members: object[]): object {
   return { clusterId: 8n, members: [listed(2n, "m2", true), ...members] };
 }
 
-export function asks(about: string, overrides: object = {}): object {
+export function queryStep(about: string, overrides: object = {}): object {
   return { kind: "ask", question: { about, ...overrides } };
 }
 

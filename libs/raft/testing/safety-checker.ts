@@ -101,7 +101,7 @@ export class SafetyChecker {
     this.#applied.set(member.id, member.disk.applied);
   }
 
-  readAsked(id: number): void {
+  readRequested(id: number): void {
     this.#readFloors.set(id, this.committedIndex);
   }
 

@@ -64,7 +64,7 @@ export function runCommand(store: CommandStore, command: Command): CommandOutcom
 }
 
 function costSoFar({ cost }: WriteSession, responseBudget: ResponseBudget): number {
-  return ROW_COST * cost.rows + cost.bytes + responseBudget.askedBytes;
+  return ROW_COST * cost.rows + cost.bytes + responseBudget.requestedBytes;
 }
 
 function run(store: CommandStore, command: Command): CommandOutcome {

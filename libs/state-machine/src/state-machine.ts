@@ -574,7 +574,7 @@ export class StateMachine {
     if (error !== undefined) return { ok: false, error };
     const responseBudget = new ResponseBudget(bytesMax);
     const response = runTxn(readOnly(this.#countedView, revision), txn, path, responseBudget);
-    budget.bytes -= responseBudget.askedBytes;
+    budget.bytes -= responseBudget.requestedBytes;
     return { ok: true, kind: "txn", response };
   }
 
@@ -595,7 +595,7 @@ function isBatchFull(session: WriteSession, responseBudget: ResponseBudget, { co
   const { rows, bytes } = session.cost;
   if (costMax !== undefined && (rows >= costMax.rows || bytes >= costMax.bytes)) return true;
   if (steps !== undefined && (session.hasSteps || session.unwrittenBytes > steps.bytesMax / 2)) return true;
-  return responseBudget.askedBytes > responseBudget.bytesMax / 2;
+  return responseBudget.requestedBytes > responseBudget.bytesMax / 2;
 }
 
 /** Reads a slice while an entry is half written in steps. The steps have written rows of later revisions, so even the revision `applied` is read as a past one. */

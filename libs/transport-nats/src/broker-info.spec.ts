@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { startNatsServer, testCertificate, testKey, type NatsServer } from "@quorate/testing";
-import { askBroker, independentBrokers } from "./broker-info";
+import { fetchBrokerInfo, independentBrokers } from "./broker-info";
 import { BrokerUnreachableError } from "./errors";
 
 describe("the INFO of a broker", () => {
@@ -16,7 +16,7 @@ describe("the INFO of a broker", () => {
   afterAll(() => broker.stop());
 
   it("is read without logging in", async () => {
-    const info = await askBroker(broker.url, 2000);
+    const info = await fetchBrokerInfo(broker.url, 2000);
     expect(info).toMatchObject({ cluster: undefined, payloadBytesMax: 1024 * 1024, isLameDuck: false });
     expect(info.version).toMatch(/^\d+\.\d+\.\d+/);
   });
@@ -35,7 +35,7 @@ describe("the INFO of a broker", () => {
     await once(server.listen(0, "127.0.0.1"), "listening");
 
     const files = { brokerCertFile: testCertificate("client"), brokerKeyFile: testKey("client") };
-    await askBroker(`tls://127.0.0.1:${(server.address() as AddressInfo).port}`, 5000, files);
+    await fetchBrokerInfo(`tls://127.0.0.1:${(server.address() as AddressInfo).port}`, 5000, files);
 
     expect(await outcome).toBe("done");
   });
@@ -44,13 +44,13 @@ describe("the INFO of a broker", () => {
     await using server = createServer((socket) => socket.end("-ERR 'maximum connections exceeded'\r\n"));
     await once(server.listen(0, "127.0.0.1"), "listening");
 
-    const asking = askBroker(`nats://127.0.0.1:${(server.address() as AddressInfo).port}`, 5000);
+    const asking = fetchBrokerInfo(`nats://127.0.0.1:${(server.address() as AddressInfo).port}`, 5000);
 
     await expect(asking).rejects.toThrow("the broker refuses the connection: maximum connections exceeded");
   });
 
   it("is missing if no broker listens", async () => {
-    await expect(askBroker("nats://127.0.0.1:1", 2000)).rejects.toThrow(BrokerUnreachableError);
+    await expect(fetchBrokerInfo("nats://127.0.0.1:1", 2000)).rejects.toThrow(BrokerUnreachableError);
   });
 
   it("counts a broker once even if several addresses lead to it, and doesn't count one that is down", async () => {

@@ -26,7 +26,7 @@ export interface BrokerInfo {
  * @param settings The TLS settings, for a broker that sends its INFO only after the TLS handshake.
  * @throws {BrokerUnreachableError} There was no response within `timeoutMs`, or it was no INFO.
  */
-export async function askBroker(
+export async function fetchBrokerInfo(
   url: string,
   timeoutMs: number,
   settings: BrokerTlsSettings | BrokerTls = {},
@@ -70,7 +70,7 @@ export async function independentBrokers(
   settings?: BrokerTlsSettings,
 ): Promise<number | undefined> {
   const responses = await Promise.all(
-    urls.map((url) => askBroker(url, timeoutMs, settings).catch(() => undefined)),
+    urls.map((url) => fetchBrokerInfo(url, timeoutMs, settings).catch(() => undefined)),
   );
   const infos = responses.filter((response) => response !== undefined);
   if (infos.length === 0) return undefined;

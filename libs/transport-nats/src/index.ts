@@ -1,5 +1,5 @@
 export * from "./broker-access";
-export { askBroker, independentBrokers, type BrokerInfo } from "./broker-info";
+export { fetchBrokerInfo, independentBrokers, type BrokerInfo } from "./broker-info";
 export { BrokerPings } from "./broker-pings";
 export type { BrokerTlsSettings } from "./broker-tls";
 export * from "./connect-patiently";

@@ -15,7 +15,7 @@ interface MessageType<Message> {
 }
 
 /** The state of a call: no outcome yet, a decoded response, or the error that a client sees. */
-export interface Asked<Response> extends Abandonable {
+export interface TestCall<Response> extends Abandonable {
   response: Response | undefined;
   failure: string | undefined;
 }
@@ -49,13 +49,13 @@ export class RecipeBench {
     }
   }
 
-  ask<Response>(
+  call<Response>(
     method: ApiMethod,
     request: { finish(): Uint8Array },
     response: MessageType<Response>,
     context: Partial<CallContext> = {},
-  ): Asked<Response> {
-    const testCall: Asked<Response> = { response: undefined, failure: undefined, abandon: () => call?.abandon() };
+  ): TestCall<Response> {
+    const testCall: TestCall<Response> = { response: undefined, failure: undefined, abandon: () => call?.abandon() };
     const call = method(request.finish(), { ...NO_LIMITS, ...context }, (outcome: CallOutcome) => {
       if (outcome.kind === "ok") testCall.response = response.decode(Uint8Array.from(outcome.bytes));
       else testCall.failure = failureText(outcome);
@@ -68,7 +68,7 @@ export class RecipeBench {
    *
    * @throws {Error} There is none within 30 ms.
    */
-  async awaitResponse<Response>(testCall: Asked<Response>): Promise<Response> {
+  async awaitResponse<Response>(testCall: TestCall<Response>): Promise<Response> {
     await this.pass();
     if (testCall.response === undefined) throw new Error(`no answer: ${testCall.failure ?? "it waits"}`);
     return testCall.response;
@@ -77,26 +77,26 @@ export class RecipeBench {
   async grant(id: bigint): Promise<void> {
     const request = etcdserverpb.LeaseGrantRequest.encode({ ID: wireId(id), TTL: 100 });
     const { lease } = this.parts.gateway;
-    await this.awaitResponse(this.ask(lease.grant, request, etcdserverpb.LeaseGrantResponse));
+    await this.awaitResponse(this.call(lease.grant, request, etcdserverpb.LeaseGrantResponse));
   }
 
   async revoke(id: bigint): Promise<void> {
     const request = etcdserverpb.LeaseRevokeRequest.encode({ ID: wireId(id) });
     const { lease } = this.parts.gateway;
-    await this.awaitResponse(this.ask(lease.revoke, request, etcdserverpb.LeaseRevokeResponse));
+    await this.awaitResponse(this.call(lease.revoke, request, etcdserverpb.LeaseRevokeResponse));
   }
 
   async delete(key: string): Promise<void> {
     const request = etcdserverpb.DeleteRangeRequest.encode({ key: utf8(key) });
     const { kv } = this.parts.gateway;
-    await this.awaitResponse(this.ask(kv.deleteRange, request, etcdserverpb.DeleteRangeResponse));
+    await this.awaitResponse(this.call(kv.deleteRange, request, etcdserverpb.DeleteRangeResponse));
   }
 
   /** Returns all keys, with their values if they are not empty. */
   async keys(): Promise<readonly string[]> {
     const everything = { key: new Uint8Array(1), rangeEnd: new Uint8Array(1) };
     const request = etcdserverpb.RangeRequest.encode(everything);
-    const testCall = this.ask(this.parts.gateway.kv.range, request, etcdserverpb.RangeResponse);
+    const testCall = this.call(this.parts.gateway.kv.range, request, etcdserverpb.RangeResponse);
     const { kvs } = await this.awaitResponse(testCall);
     return kvs.map(({ key, value }) => {
       const text = textOf(value ?? new Uint8Array(0));

@@ -46,14 +46,14 @@ export interface SeenRead {
   readonly inParts?: boolean | undefined;
 }
 
-export interface SeenLeaseAsk {
+export interface RecordedLeaseRequest {
   readonly queries: readonly LeaseQuery[];
 }
 
 /** Returns the node's response to a request; `undefined`: it does not answer. */
 export type ProposalScript = (proposal: SeenProposal) => NodeResponse | undefined;
 export type OrderScript = (request: MembershipChangeRequest) => NodeResponse | undefined;
-export type LeaseScript = (request: SeenLeaseAsk) => NodeResponse | undefined;
+export type LeaseScript = (request: RecordedLeaseRequest) => NodeResponse | undefined;
 export type ReadScript = (read: SeenRead) => NodeResponse | undefined;
 export type MaintenanceScript = (request: MaintenanceRequest) => NodeResponse | undefined;
 
@@ -69,7 +69,7 @@ const NO_USERS = quorate.internal.v1.AuthState.encode({ header: {}, state: encod
 export class ScriptedNode {
   readonly proposals: SeenProposal[] = [];
   readonly reads: SeenRead[] = [];
-  readonly leaseAsks: SeenLeaseAsk[] = [];
+  readonly leaseRequests: RecordedLeaseRequest[] = [];
   readonly maintenanceRequests: MaintenanceRequest[] = [];
   readonly orders: MembershipChangeRequest[] = [];
   /** The leadership that the node reports. */
@@ -136,7 +136,7 @@ export class ScriptedNode {
     });
     transport.subscribe(subjects.node(member, "lease"), ({ payload, reply }) => {
       const request = decodeLeaseRequest(new Uint8Array(payload));
-      this.leaseAsks.push(request);
+      this.leaseRequests.push(request);
       const scripted = this.lease(request);
       respond(reply, scripted && encodeNodeResponse(scripted));
     });

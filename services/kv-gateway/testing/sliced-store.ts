@@ -13,7 +13,7 @@ const encoder = new ResponseEncoder({ clusterId: 0xc1n, memberId: 1n });
  * it acts like a node that is busy with other reads.
  */
 export class SlicedStore {
-  readonly asked: string[] = [];
+  readonly requests: string[] = [];
 
   constructor(
     private readonly keys: readonly string[],
@@ -31,7 +31,7 @@ export class SlicedStore {
     const revision = saturatingNumber(request.revision);
     const from = textOf(request.key);
     const counts = request.countOnly ? " count" : "";
-    this.asked.push(
+    this.requests.push(
       `${kind}${counts} ${from.replace("\0", "+")} limit=${limit} rev=${revision}${serializable ? " stale" : ""}`,
     );
     const remaining = this.keys.filter((key) => key >= from);

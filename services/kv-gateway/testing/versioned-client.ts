@@ -53,7 +53,7 @@ export class VersionedClient implements Disposable {
   }
 
   /** Sends a whole request, and reads the whole response. */
-  async ask(
+  async send(
     method: string,
     path: string,
     body: Uint8Array | string = "",

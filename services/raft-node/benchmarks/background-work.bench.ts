@@ -98,12 +98,12 @@ async function measure(directory: string, updates: number): Promise<void> {
 function done(
   responses: Map<number, () => void>,
   work: BackgroundWork,
-  query: Parameters<BackgroundWork["ask"]>[0]["query"],
+  query: Parameters<BackgroundWork["handleQuery"]>[0]["query"],
   id: number,
 ): Promise<void> {
   return new Promise((resolve) => {
     responses.set(id, resolve);
-    work.ask({ kind: "maintenance", id, raftTerm: 1 as Term, query, timeoutMs: 600_000 });
+    work.handleQuery({ kind: "maintenance", id, raftTerm: 1 as Term, query, timeoutMs: 600_000 });
   });
 }
 

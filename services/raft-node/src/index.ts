@@ -29,7 +29,7 @@ export { readExpectedVoters, writeExpectedVoters } from "./disaster/expected-vot
 export { surveyFromCopy, surveyFromStatus, type StoppedMemberSurvey } from "./lifecycle/survey-answers";
 export { readSources, type KnownBackups } from "./disaster/known-sources";
 export { writtenAtIn } from "./lifecycle/measure-data";
-export { askForSurvey, existsSoon, type RunningSurvey } from "./lifecycle/survey-file";
+export { requestSurvey, existsSoon, type RunningSurvey } from "./lifecycle/survey-file";
 export { nodeFlagsOf } from "./lifecycle/node-flags";
-export { askForReports, askForStatus } from "./lifecycle/member-reports";
+export { queryMemberReports, queryNodeStatus } from "./lifecycle/member-reports";
 export { isLogInUse, openMemberCopy, type CopyContents } from "./startup/restore/member-copy";

@@ -170,7 +170,7 @@ export class NodeProcess {
       status: () => node.status(),
       files: () => readdir(memberFiles),
       replicas: account === undefined ? undefined : () => readReplicas(podOf(name).set, account, process.env),
-      remove: (request) => node.ask({ kind: "leave", ...request }, 0),
+      remove: (request) => node.requestFromLeader({ kind: "leave", ...request }, 0),
       clock: systemClock,
       logger: this.dependencies.logger,
     });
@@ -247,7 +247,7 @@ export class NodeProcess {
     };
     const applicant = applicantOf(this.options, request);
     const verdict = autoHeal
-      ? await this.#running?.ask({ kind: "admit", applicant, isTrial: true }, Infinity)
+      ? await this.#running?.requestFromLeader({ kind: "admit", applicant, isTrial: true }, Infinity)
       : undefined;
     if (this.#isStopping) return;
     if (verdict?.kind === "granted") return await this.#retire({ state: "removed" });

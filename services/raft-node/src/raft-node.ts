@@ -86,7 +86,7 @@ export interface RaftNodeDependencies
       | "lessor"
       | "quota"
       | "snapshots"
-      | "askWitness"
+      | "queryWitness"
       | "leaderLostAfterMs"
       | "toldRemoved"
       | "integrity"
@@ -259,7 +259,7 @@ export class RaftNode {
     this.#isFenced = dependencies.isFenced === true;
     this.#removalHandshake = new RemovalHandshake(
       { memberId },
-      { ask: (member) => peers.askRemoved(member), retire },
+      { queryRemoval: (member) => peers.queryRemoval(member), retire },
     );
     this.#attributes = new AttributePublisher(options, {
       transport,
@@ -729,7 +729,7 @@ export class RaftNode {
       lessor: this.#lessor,
       quota: this.#quota,
       snapshots: this.#fetcher,
-      askWitness: (object, claim) => void this.#witness.client.ask(object, claim),
+      queryWitness: (object, claim) => void this.#witness.client.readOrClaim(object, claim),
       leaderLostAfterMs: () => this.#witness.leaderLostAfterMs,
       toldRemoved: (by) => this.#removalHandshake.told(by),
       integrity: {
@@ -808,7 +808,7 @@ export class RaftNode {
         expiredLeases: this.#expiredLeases,
         clusterVersion: () => this.#membership.clusterVersion,
         owesJump: () => owesJump(this.#membership),
-        responsePart: (request, send) => this.#largeResponses.ask(request, send),
+        responsePart: (request, send) => this.#largeResponses.requestPart(request, send),
         partsTransport: feedTransport,
       },
     );

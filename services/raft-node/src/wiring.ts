@@ -62,7 +62,7 @@ import { nodeReadiness, type Readiness } from "./startup/readiness";
 import { markStop, takeSilentMs } from "./startup/stop-mark";
 import { KeptDirectories } from "./lifecycle/kept-writes";
 import { RivalClusterMonitor, type RivalClusterMonitorDependencies } from "./lifecycle/rival-cluster-monitor";
-import { askForStatus } from "./lifecycle/member-reports";
+import { queryNodeStatus } from "./lifecycle/member-reports";
 import { respondToSurvey, type RunningSurvey } from "./lifecycle/survey-file";
 import { agesOf } from "./timeline/revision-spans";
 import { Timeline } from "./timeline/timeline";
@@ -86,7 +86,7 @@ export interface RunningNode extends MeasuredNode, Pick<RaftNode, "setReportProv
   announceStop(): void;
   stop(): Promise<void>;
   /** Repeats a request to the leader until it is decided, or the time is over. */
-  ask(request: HealRequest, withinMs: number): Promise<Verdict>;
+  requestFromLeader(request: HealRequest, withinMs: number): Promise<Verdict>;
   /** Returns the members that this one can't reach, by their ids in hexadecimal. */
   unreached(): readonly string[];
   /** Whether this member serves under a leader at another site. */
@@ -351,7 +351,7 @@ async function surveyMembers(
 ): Promise<RunningSurvey> {
   const { memberId, clusterId, members } = node.status();
   const others = await Promise.all(
-    members.flatMap(({ id }) => (id === memberId ? [] : askForStatus(id, connections))),
+    members.flatMap(({ id }) => (id === memberId ? [] : queryNodeStatus(id, connections))),
   );
   return {
     statuses: [node.status(), ...others.flatMap((status) => (status?.clusterId === clusterId ? status : []))],
@@ -451,7 +451,7 @@ function runningNode(
     metrics: () => metrics.text(),
     leaders: () => node.counts.leaders,
     stop,
-    ask: (request, withinMs) =>
+    requestFromLeader: (request, withinMs) =>
       awaitVerdict(request, { transport, subjects, clock: systemClock, logger, clusterIdentity }, withinMs),
     unreached: () => dependencies.roundTrips.unreached,
     probe: (member, settled) => node.probe(member, PROBE_TIMING.responseTimeoutMs, settled),

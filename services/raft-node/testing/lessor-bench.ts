@@ -65,7 +65,7 @@ export class LessorBench {
     this.lessor.handle({ kind: "leadership", leadership, commit: 10 as LogIndex });
   }
 
-  ask(...queries: LeaseQuery[]): { response: NodeResponse | undefined } {
+  query(...queries: LeaseQuery[]): { response: NodeResponse | undefined } {
     const received: { response: NodeResponse | undefined } = { response: undefined };
     const respond = (response: Uint8Array): void => void (received.response = decodeNodeResponse(response));
     this.lessor.handle({ kind: "query", queries, requester: { respond, span: undefined } });

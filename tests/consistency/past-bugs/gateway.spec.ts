@@ -8,7 +8,7 @@ import { Proposer } from "../../../services/kv-gateway/src/routing/proposer";
 import { ReadTargets } from "../../../services/kv-gateway/src/routing/read-targets";
 import { LINEARIZABLE_READ, Reader } from "../../../services/kv-gateway/src/routing/reader";
 import { Bench, memberId } from "../../../services/kv-gateway/testing/bench";
-import { RecipeBench, type Asked } from "../../../services/kv-gateway/testing/recipe-bench";
+import { RecipeBench, type TestCall } from "../../../services/kv-gateway/testing/recipe-bench";
 import { refuse, responseAt, type ScriptedNode } from "../../../services/kv-gateway/testing/scripted-node";
 
 /** A gateway's proposer and three nodes. The first one leads term 5. */
@@ -124,8 +124,8 @@ describe("writes through a gateway", () => {
 const { LockRequest, LockResponse } = v3lockpb;
 
 describe("locks", () => {
-  const lock = (bench: RecipeBench, lease: bigint): Asked<v3lockpb.LockResponse> =>
-    bench.ask(
+  const lock = (bench: RecipeBench, lease: bigint): TestCall<v3lockpb.LockResponse> =>
+    bench.call(
       bench.parts.gateway.lock.lock,
       LockRequest.encode({ name: utf8("m"), lease: wireId(lease) }),
       LockResponse,
@@ -151,7 +151,7 @@ describe("locks", () => {
     const first = await bench.awaitResponse(lock(bench, 1n));
     const created = first.header!.revision!;
     const guarded = () =>
-      bench.ask(
+      bench.call(
         bench.parts.gateway.kv.txn,
         etcdserverpb.TxnRequest.encode({
           compare: [{ result: 0, target: 1, key: first.key!, createRevision: created }],

@@ -38,7 +38,7 @@ describe("leases", () => {
   it("etcd #15247: such a leader acknowledges no renewals, because the new leader doesn't know them", () => {
     const bench = new LessorBench().lead();
     bench.time.advance(5000);
-    const seen = bench.ask(keepAlive);
+    const seen = bench.query(keepAlive);
     expect(ttlOf(seen)).toBeUndefined();
     bench.fail(); // no quorum answers
     expect(ttlOf(seen)).toBe("not-confirmed");
@@ -100,7 +100,7 @@ describe("leases", () => {
     const bench = new LessorBench().lead([{ ttlSeconds: 600 }]);
     bench.time.advance(60_000);
     bench.tick();
-    const seen = bench.ask(keepAlive);
+    const seen = bench.query(keepAlive);
     bench.confirm();
     expect(ttlOf(seen)).toBeUndefined();
     expect(bench.proposed.at(-1)).toMatchObject({ request: { checkpoints: [{ remainingSeconds: 0 }] } });

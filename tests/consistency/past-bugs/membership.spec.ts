@@ -165,7 +165,7 @@ describe("membership as applied", () => {
     const asked: bigint[] = [];
     const handshake = new RemovalHandshake(
       { memberId: member(4) },
-      { ask: (id) => asked.push(id), retire: (why) => retired.push(why) },
+      { queryRemoval: (id) => asked.push(id), retire: (why) => retired.push(why) },
     );
     // The snapshot is older than this member, so it lists the member neither as present nor as removed.
     handshake.configurationApplied(three.configuration, three.removed.includes(member(4)));

@@ -37,7 +37,7 @@ describe("the membership of a running cluster", () => {
   beforeAll(async () => {
     directory = await temporaryDirectory("membership");
     cluster = await QuorateCluster.start({ members: 3 });
-    caller = await cluster.askAt();
+    caller = await cluster.connectAsAdmin();
   }, 60_000);
 
   afterAll(async () => {

@@ -8,7 +8,7 @@ export const WITHIN_MS = 120_000;
 /** Waits until a write through this member succeeds. A connected quorum must serve even while a fault lasts. */
 export async function untilWritable(cluster: KeptMembers, name: string): Promise<void> {
   await eventually(`a write at ${name}`, { withinMs: WITHIN_MS, everyMs: 200 }, () =>
-    cluster.ask(name, (client) => client.put({ key: Buffer.from("harness/writable") })),
+    cluster.withClient(name, (client) => client.put({ key: Buffer.from("harness/writable") })),
   );
 }
 

@@ -124,7 +124,7 @@ async function untilWitnessOpen(cluster: KeptMembers): Promise<void> {
   // Each call starts a process, which holds up this one, and with it the relay to the bucket.
   await eventually("an open witness at both members", { withinMs: WITHIN_MS, everyMs: 1000 }, async () => {
     const statuses = await Promise.all(
-      cluster.members.map((name) => cluster.ask(name, (client) => client.status())),
+      cluster.members.map((name) => cluster.withClient(name, (client) => client.status())),
     );
     const states = statuses.map(({ witness }) => witness);
     if (states.some((state) => state !== "open")) throw new Error(`the witness is ${states.join(" and ")}`);

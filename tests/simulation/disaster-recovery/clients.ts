@@ -119,7 +119,7 @@ export class Clients {
     for (const { lease } of this.#clients.values()) {
       if (lease === undefined) continue;
       const bytes = LeaseKeepAliveRequest.encode({ ID: wireId(lease) }).finish();
-      own.gateway.askLease({ kind: "keep-alive", bytes }, (outcome) => {
+      own.gateway.queryLease({ kind: "keep-alive", bytes }, (outcome) => {
         const ttl =
           outcome.kind === "ok" ? saturatingNumber(LeaseKeepAliveResponse.decode(outcome.bytes).TTL) : 0;
         if (ttl > 0 && lease !== own.lease)

@@ -184,13 +184,13 @@ export class MachineProcess extends NodeHost {
     return { directoryId: `d${id}`, memberId: id, clusterId: { renamed: id, separated: id } };
   }
 
-  override ask(question: Question): Promise<Partial<QueryResponses>> {
+  override query(question: Question): Promise<Partial<QueryResponses>> {
     const { volume, world } = this.machine;
     if (question.about === "log") {
       const { identity, last } = volume.copy();
       return Promise.resolve({ log: { ...identity, cluster: "sim", last, readAt: world.now } });
     }
-    if (question.about !== "ownData") return super.ask(question);
+    if (question.about !== "ownData") return super.query(question);
     const copy = volume.copy(question.fork ?? LOG_START);
     const timeline = volume.timelineFor(copy.identity.clusterId, copy.position.revision);
     const anchoredAt = world.wallClockAt(volume.member!.anchoredAt);

@@ -184,7 +184,7 @@ export class MemberWitness {
       );
       return missed !== undefined;
     };
-    objects.ask(machine, object, claim, isForbidden, (stored) => {
+    objects.readOrClaim(machine, object, claim, isForbidden, (stored) => {
       const reading = stored
         ? { object: stored, missed: missed as EntryId | undefined }
         : { ...this.#lastReadings.get(object), failure: FAILURE };

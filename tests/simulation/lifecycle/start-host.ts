@@ -122,7 +122,7 @@ export class StartHost implements LifecycleHost {
     return { directoryId: `d${id}`, memberId: id, clusterId: { renamed: 2n * id, separated: 2n * id + 1n } };
   }
 
-  ask(question: Question): Promise<Partial<QueryResponses>> {
+  query(question: Question): Promise<Partial<QueryResponses>> {
     return Promise.resolve(this.#respond(question));
   }
 
@@ -312,7 +312,7 @@ export class StartHost implements LifecycleHost {
         const { about, leader, request } = question;
         this.#admittingLeader = machine.linkedNodes().find(({ id, leads }) => id === leader.sender && leads);
         const verdict = this.#admittingLeader?.judge(machine, request, about === "dryRun") ?? NO_RESPONSE;
-        return about === "dryRun" ? { dryRun: verdict } : { admission: { ...verdict, askedId: request.id } };
+        return about === "dryRun" ? { dryRun: verdict } : { admission: { ...verdict, requestedId: request.id } };
       }
       case "ownData":
         return { ownData: this.#measure(question) };

@@ -61,7 +61,7 @@ export class WitnessObjects {
   }
 
   /** Reads a witness key, or claims it for `half` unless `isForbidden`. The callback gets `undefined` if the request or its response is lost. */
-  ask(
+  readOrClaim(
     machine: object,
     witnessKey: string,
     half: readonly bigint[] | undefined,

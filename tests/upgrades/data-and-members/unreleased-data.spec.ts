@@ -120,7 +120,7 @@ describe("a member with data of a newer build", () => {
       clusterVersion: NEWER_VERSION,
     });
     const subject = new Subjects(parseClusterName(cluster.name)).raft(other, self);
-    await using caller = await cluster.askAt();
+    await using caller = await cluster.connectAsAdmin();
     const [program = "", ...args] = command;
     let ended: Finished | undefined;
     void run(program, args, { timeoutMs: 20_000 }).then((finished) => (ended = finished));

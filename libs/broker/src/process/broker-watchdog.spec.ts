@@ -19,7 +19,7 @@ function watched() {
     pid: () => 1,
     replace: () => void (broker.kills += 1),
     clock: { now: () => 0, setTimer: (_ms, task) => ((nextRound = task), { cancel: () => undefined }) },
-    ask: (_url, heard) => ((broker.questions += 1), (waiting = heard), () => (waiting = undefined)),
+    probe: (_url, heard) => ((broker.questions += 1), (waiting = heard), () => (waiting = undefined)),
     activity: () => Promise.resolve(broker.activity()),
   });
   const rounds = async (count: number): Promise<void> => {

@@ -15,7 +15,7 @@ export interface BrokerWatchdogDependencies {
   readonly replace: () => void;
   readonly clock?: Clock;
   /** Probes the broker, and calls `onResult` at most once. Returns a function that cancels the probe. */
-  readonly ask?: (url: string, onResult: (result: Greeting) => void) => () => void;
+  readonly probe?: (url: string, onResult: (result: Greeting) => void) => () => void;
   readonly activity?: (pid: number) => Promise<ProcessActivity | undefined>;
 }
 
@@ -79,7 +79,7 @@ export class BrokerWatchdog implements Disposable {
 
   #probe(): void {
     this.#probeResult = undefined;
-    this.#cancelProbe = (this.dependencies.ask ?? probeBroker)(this.url, (result) => {
+    this.#cancelProbe = (this.dependencies.probe ?? probeBroker)(this.url, (result) => {
       this.#probeResult = result;
       if (result !== "greeted") return;
       this.#outage = undefined;

@@ -7,7 +7,7 @@ import {
   PublicSubjects,
 } from "@quorate/protocol";
 import { DEFAULT_FRAGMENT_BYTES, InstanceChoice, TransportCore, type Transport } from "@quorate/transport";
-import { askBroker, brokerAccess, NatsTransport, type BrokerAddress } from "@quorate/transport-nats";
+import { fetchBrokerInfo, brokerAccess, NatsTransport, type BrokerAddress } from "@quorate/transport-nats";
 import { BrokerChoice, type BrokerConnection } from "../policy/broker-choice";
 import type { LeaderSearch } from "../policy/call-policy";
 import { warnOnce } from "../warnings";
@@ -146,7 +146,7 @@ async function connectToBroker(
     dial: async (address: string, isOtherWanted: boolean): Promise<DialedConnection> => {
       const broker = knownBrokers.get(address)!;
       // Read the server info over a separate connection, before any secret is sent. Also, `nats` would leave its socket open at a paused broker.
-      const { name, cluster, isHandshakeFirst } = await askBroker(broker.url, SERVER_INFO_TIMEOUT_MS, access.tls);
+      const { name, cluster, isHandshakeFirst } = await fetchBrokerInfo(broker.url, SERVER_INFO_TIMEOUT_MS, access.tls);
       const currentInfo = choice.current.greeting();
       if (isOtherWanted && name === currentInfo?.server_name) throw new Error("it is the same broker");
       if (broker.withdrawnAt < Infinity && cluster !== currentInfo?.cluster)

@@ -28,7 +28,7 @@ export class OfferedJobs {
    *
    * @returns The jobs, oldest first, or "all offered" if other workers are about to take all ready ones.
    */
-  async ask(query: WantedJobs, signal: AbortSignal): Promise<readonly ReadyJob[] | "all offered"> {
+  async requestOffers(query: WantedJobs, signal: AbortSignal): Promise<readonly ReadyJob[] | "all offered"> {
     const request = {
       fromFront: query.needsOldest || this.#hasUnused,
       withoutValue: query.takesSuspects ? "" : CRASH_SUSPECT,

@@ -200,7 +200,7 @@ export class Takers {
       await this.#ensureLease(signal); // get the lease first, because offers expire quickly
       const needsOldest = view !== "backlog" || this.#readySuspectCount > 0;
       const query = { count: takeCount, needsOldest, takesSuspects: this.#hasDirectTake || msUntilNextSuspect <= 0 };
-      const offered = await this.#offers.ask(query, signal);
+      const offered = await this.#offers.requestOffers(query, signal);
       if (offered === "all offered") return this.#backOffForOthers(signal);
       const offeredAllowed = this.#filterTakeable(offered, msUntilNextSuspect > 0);
       if (offeredAllowed.length > 0) allowed = offeredAllowed;

@@ -85,7 +85,7 @@ export class TransactionScope implements Transaction {
   /** The result of each read key, by the key as a binary string. */
   readonly #readSet = new Map<string, KeyValue | undefined>();
   /** The ranges that were requested, and the part of each that the function has seen. */
-  readonly #ranges: { readonly asked: KeyRange; readonly seen: KeyRange }[] = [];
+  readonly #ranges: { readonly requested: KeyRange; readonly seen: KeyRange }[] = [];
   readonly #writes = new Map<string, Write>();
   /** The conditions that the library expects to hold, and so adds to the commit without a read. */
   readonly #assumptions: Assumption[] = [];
@@ -151,7 +151,7 @@ export class TransactionScope implements Transaction {
     const sorted = [...merged.values()].sort((a, b) => compareBytes(a.key, b.key));
     const last = limit === 0 ? undefined : sorted[limit - 1];
     const seen = last === undefined ? requested : between(requested.start, concatBytes([last.key, Uint8Array.of(0)]));
-    this.#ranges.push({ asked: requested, seen });
+    this.#ranges.push({ requested, seen });
     for (const keyValue of keyValues) {
       if (includes(seen, keyValue.key)) this.#readSet.set(binaryString(keyValue.key), keyValue);
     }
@@ -285,7 +285,7 @@ export class TransactionScope implements Transaction {
 
   /** The keys and ranges that were read, and those among them that the function changes. */
   get reads(): { readonly read: KeyRange[]; readonly changed: KeyRange[] } {
-    const ranges = this.#ranges.map(({ asked: requested }) => requested);
+    const ranges = this.#ranges.map(({ requested }) => requested);
     const keys = [...this.#readSet.keys()];
     const written = [...this.#writes.keys()].map(bytesOfBinaryString);
     const singleKeyRange = (id: string): KeyRange => ({ start: bytesOfBinaryString(id) });

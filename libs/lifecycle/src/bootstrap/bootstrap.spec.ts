@@ -3,7 +3,7 @@ import { peerResponses, begunWith, EMPTY_RESPONSE, INITIAL_MEMBERS, initialMembe
 import {
   advised,
   AGREEMENT,
-  asks,
+  queryStep,
   EMPTY,
   emptyWith,
   IDENTITY,
@@ -36,9 +36,9 @@ describe("an empty initial member", () => {
       kind: "write",
       record: { ...NO_RECORD, directoryId: "new" },
     });
-    expect(initialMemberStep({ founders: undefined })).toEqual(asks("founders", { self: 1n }));
+    expect(initialMemberStep({ founders: undefined })).toEqual(queryStep("founders", { self: 1n }));
     expect(initialMemberStep({ ...peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), notices: undefined })).toEqual(
-      asks("notices"),
+      queryStep("notices"),
     );
     expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE))).toHaveProperty("record.lineage", {
       clusterId: 8n,
@@ -83,7 +83,7 @@ describe("an empty initial member", () => {
       initialMemberStep(heard, patient, { connectedMs, elapsedMs: 9000 });
     expect(after(1499, { initialMembers: undefined })).toEqual({ kind: "wait" });
     expect(after(1500, peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE))).toHaveProperty("kind", "write");
-    expect(after(0, { initialMembers: undefined, notices: [LEADER] })).toEqual(asks("founders", { self: 1n }));
+    expect(after(0, { initialMembers: undefined, notices: [LEADER] })).toEqual(queryStep("founders", { self: 1n }));
     const network = { cluster: "c", brokerCluster: "c~9", ancestors: [], peers: [] };
     expect(advised(patient, EMPTY, {}, { network })).toMatchObject({
       reason: { kind: "cluster-has-run" },
@@ -136,7 +136,7 @@ describe("an empty initial member with a backup target", () => {
   };
 
   it("looks there only when all initial members are empty", () => {
-    expect(initialMemberStep(allEmpty, flags)).toEqual(asks("backups"));
+    expect(initialMemberStep(allEmpty, flags)).toEqual(queryStep("backups"));
     expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, undefined), flags)).toHaveProperty(
       "reason.kind",
       "founders-missing",
@@ -171,7 +171,7 @@ describe("an empty initial member with a backup target", () => {
   it("judges --initial-backup before any initial member agrees", () => {
     const restoring = { hasInitialBackup: true };
     const old = { kind: "old-initial-backup", named: "b1", newest: "b7", last: backups.last };
-    expect(initialMemberStep(allEmpty, restoring)).toEqual(asks("initialBackup"));
+    expect(initialMemberStep(allEmpty, restoring)).toEqual(queryStep("initialBackup"));
     const refusal = initialMemberStep({ ...allEmpty, initialBackup: old }, restoring);
     expect(refusal).toMatchObject({ kind: "refuse", ...says(/--initial-backup b7/) });
     expect(refusal).not.toHaveProperty("record.agreement");

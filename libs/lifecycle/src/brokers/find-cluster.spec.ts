@@ -1,6 +1,6 @@
 import {
   advised,
-  asks,
+  queryStep,
   DRAWS_NEW_ID,
   EMPTY,
   emptyWith,
@@ -49,8 +49,8 @@ describe("an empty initial member", () => {
   const own = { kind: "connect", network: on().network };
 
   it("listens to the other initial members and for callers, and then connects under its own name", () => {
-    expect(find({}, { greetings: undefined })).toEqual(asks("greetings", { urls: PEERS, purpose: "check" }));
-    expect(find({}, { callers: undefined })).toEqual(asks("callers"));
+    expect(find({}, { greetings: undefined })).toEqual(queryStep("greetings", { urls: PEERS, purpose: "check" }));
+    expect(find({}, { callers: undefined })).toEqual(queryStep("callers"));
     expect(find({})).toEqual(own);
     expect(find({}, {}, {}, on())).toBeUndefined();
   });
@@ -87,7 +87,7 @@ describe("an empty initial member", () => {
     const other = greeting("m2", { brokerCluster: "c~5" });
     const step = (heard: Heard) => find({}, { greetings: [other], ...heard }, {}, on(FORCED));
     expect(step({})).toMatchObject(connects("c~5"));
-    expect(step({ notices: undefined })).toEqual(asks("notices"));
+    expect(step({ notices: undefined })).toEqual(queryStep("notices"));
     expect(step({ notices: [LEADER] })).toBeUndefined();
     expect(step({ greetings: [other, greeting("m3", FORCED)] })).toBeUndefined();
   });
@@ -98,7 +98,7 @@ describe("a member that a person has added", () => {
 
   it("waits for a member of --initial-cluster", () => {
     expect(find(added, { greetings: undefined })).toEqual(
-      asks("greetings", { urls: PEERS, purpose: "find" }),
+      queryStep("greetings", { urls: PEERS, purpose: "find" }),
     );
     expect(withAdvice(find(added, { greetings: [silent("m2"), silent("m3")] }))).toMatchObject({
       ...{ kind: "wait", remedy: { kind: "restore-majority" } },
@@ -128,14 +128,14 @@ describe("a member with --join", () => {
   const join = { mustJoin: true, joinWaitMs: 5000 };
 
   it("joins the newest cluster that greets, whatever its name", () => {
-    expect(find(join, { greetings: undefined })).toEqual(asks("greetings", { urls: PEERS, purpose: "join" }));
+    expect(find(join, { greetings: undefined })).toEqual(queryStep("greetings", { urls: PEERS, purpose: "join" }));
     const greetings = [greeting("m2", OTHER), greeting("m3", RECOVERED)];
     expect(find(join, { greetings })).toMatchObject(connects("c~9", { ancestors: RECOVERED.ancestors }));
     expect(find({ ...join, givenCluster: "d" }, { greetings })).toMatchObject(connects("d"));
   });
 
   it("joins a cluster that calls if no address answers", () => {
-    expect(find(join, { callers: undefined })).toEqual(asks("callers"));
+    expect(find(join, { callers: undefined })).toEqual(queryStep("callers"));
     expect(find(join, { callers: [OTHER] })).toMatchObject(connects("d", { hasCalled: true }));
   });
 
@@ -173,7 +173,7 @@ describe("a member with --join", () => {
 
   it("waits a while for any member at shared brokers", () => {
     const flags = { mustJoin: true, hasOwnBroker: false, joinWaitMs: 5000 };
-    expect(next(flags, EMPTY, { notices: undefined })).toEqual(asks("notices"));
+    expect(next(flags, EMPTY, { notices: undefined })).toEqual(queryStep("notices"));
     expect(next(flags, EMPTY, {}, { elapsedMs: 4999 })).toEqual({ kind: "wait" });
     expect(advised(flags, EMPTY, {}, { elapsedMs: 5000 })).toMatchObject({
       reason: { kind: "brokers-unanswered" },
@@ -198,7 +198,7 @@ describe("a former member of a recovered cluster", () => {
 
   it("looks for it at the noted addresses too, and waits without a limit", () => {
     expect(find({}, { greetings: undefined }, record)).toMatchObject(
-      asks("greetings", { urls: ["http://m4", ...PEERS] }),
+      queryStep("greetings", { urls: ["http://m4", ...PEERS] }),
     );
     expect(withAdvice(find({}, { greetings: [greeting("m2")] }, record))).toMatchObject({
       ...{ kind: "wait", remedy: { kind: "restore-majority" } },

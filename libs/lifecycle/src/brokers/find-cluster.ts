@@ -10,7 +10,7 @@
 import { orderedAt, type RecoveryId } from "@quorate/lineage";
 import type { BrokerName, StartInput, Greeting, Network, NoGreeting } from "../facts";
 import { clusterIdIn, greeted } from "../observations";
-import { hasAskedForId, withAddresses } from "../record";
+import { hasRequestedId, withAddresses } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";
 import { connectTo } from "./connect";
 
@@ -19,7 +19,7 @@ export function findCluster(input: StartInput): Step | undefined {
   const { flags, directory, network } = input;
   const { agreement, addresses, membership } = directory.record;
   if (!flags.hasOwnBroker) {
-    const mustFindCluster = flags.mustJoin && !hasAskedForId(membership);
+    const mustFindCluster = flags.mustJoin && !hasRequestedId(membership);
     return (
       connectTo(bootstrapNetwork(input), network) ?? (mustFindCluster ? awaitAtSharedBrokers(input) : undefined)
     );

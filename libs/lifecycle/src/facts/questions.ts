@@ -23,7 +23,7 @@ export type Question =
   | {
       readonly about: "past";
       readonly self: bigint;
-      readonly asked: readonly bigint[];
+      readonly peerIds: readonly bigint[];
       readonly clusterIdentity: ClusterIdentity;
     }
   /** `fork` is the log entry at which a successor has branched off this cluster. */
@@ -49,7 +49,7 @@ export interface QueryResponses {
   readonly reports: readonly MemberReport[];
   /** Whether this member has run before. "has-founded" means that the log doesn't say so, but the bootstrap agreement names a directory of this member. "unknown" means that no queried member lists it. */
   readonly past: "has-run" | "has-founded" | "never-ran" | "unknown";
-  readonly admission: Verdict & { readonly askedId: bigint };
+  readonly admission: Verdict & { readonly requestedId: bigint };
   readonly dryRun: Verdict;
   readonly ownData: OwnData | "unreadable";
   /** The owner and the end of this member's log, which costs much less than `ownData`. `readAt` is in milliseconds since 1970. */

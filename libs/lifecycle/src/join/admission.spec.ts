@@ -1,7 +1,7 @@
 import {
   ADMITTED,
   advised,
-  asks,
+  queryStep,
   DRAWS_NEW_ID,
   EMPTY,
   emptyWith,
@@ -29,14 +29,14 @@ describe("a member that asks for admission", () => {
   const joining = emptyWith({ membership: JOINING });
   const told = (kind: string, askedId = 7n): Heard => ({
     notices: [LEADER],
-    admission: { kind, why: "no", clusterId: 8n, askedId },
+    admission: { kind, why: "no", clusterId: 8n, requestedId: askedId },
   });
   const step = (heard: Heard, flags = {}) => next(flags, joining, heard);
 
   it("asks the leader of the cluster in its flags", () => {
-    expect(step({ notices: undefined })).toEqual(asks("notices"));
+    expect(step({ notices: undefined })).toEqual(queryStep("notices"));
     expect(step({ notices: [LEADER] }, RAFT_NODE)).toEqual(
-      asks("admission", { leader: LEADER, request: { id: 7n, requestedRole: "return", clusterId: 8n } }),
+      queryStep("admission", { leader: LEADER, request: { id: 7n, requestedRole: "return", clusterId: 8n } }),
     );
     expect(withAdvice(step({ notices: [{ ...LEADER, leader: undefined }] }))).toMatchObject({
       reason: { kind: "admission", delay: { kind: "no-leader", hearsOtherLeader: false } },
@@ -63,14 +63,14 @@ describe("a member that asks for admission", () => {
     expect(next({}, joining, { notices: [LEADER] })).toMatchObject({
       question: { request: { id: 7n } },
     });
-    const admission = { kind: "expired", why: "", askedId: 7n };
+    const admission = { kind: "expired", why: "", requestedId: 7n };
     expect(next({}, joining, { notices: [LEADER], admission })).toMatchObject({
       record: { membership: { state: "joining", memberId: 77n } },
     });
   });
 
   it.each(["granted", "expired"])("ignores that an earlier id was %s", (kind) => {
-    expect(step(told(kind, 6n))).toMatchObject(asks("admission"));
+    expect(step(told(kind, 6n))).toMatchObject(queryStep("admission"));
   });
 
   it("waits, or forgets its id and ends, as the leader says", () => {
@@ -158,6 +158,6 @@ describe("a member that asks for admission", () => {
         { ...EMPTY, record, hasQuarantined: true },
         { notices },
       ),
-    ).toMatchObject(asks("admission", { request: { requestedRole: "standby" } }));
+    ).toMatchObject(queryStep("admission", { request: { requestedRole: "standby" } }));
   });
 });

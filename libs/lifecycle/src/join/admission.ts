@@ -1,7 +1,7 @@
 import type { AdmissionDelay, LeaderRefusal, Unfitness } from "../advice";
 import type { AdmissionRequest, StartInput, RequestedRole, Verdict } from "../facts";
 import { findLeader, isClusterFailedOver, isClusterRecovered, isFromLeader } from "../observations";
-import { hasAskedForId, lineageOf } from "../record";
+import { hasRequestedId, lineageOf } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";
 import { firstRun } from "./first-run";
 
@@ -18,7 +18,7 @@ export function needsNewId(input: StartInput): boolean {
 
 /** Like {@link needsNewId}, but judged only by what is on the disk. */
 export function hasLeftFormerId({ directory: { hasQuarantined, record } }: StartInput): boolean {
-  return hasQuarantined === true || hasAskedForId(record.membership) || record.addresses.rejoin !== undefined;
+  return hasQuarantined === true || hasRequestedId(record.membership) || record.addresses.rejoin !== undefined;
 }
 
 /**
@@ -34,7 +34,7 @@ export function joinUnderNewId(input: StartInput, clusterId = input.flags.givenI
     return directory.contents === "unused-log"
       ? { kind: "quarantine", part: "data", warning: { kind: "unused-log-quarantined" } }
       : write({ ...record, membership: { state: "joining", memberId: randomIds.memberId } });
-  const outcome = askLeader(input, "admission", { id, requestedRole: requestedRoleOf(input), clusterId });
+  const outcome = requestAdmission(input, "admission", { id, requestedRole: requestedRoleOf(input), clusterId });
   if (outcome.kind === "pending") return outcome.step;
   if (outcome.kind === "refused")
     return {
@@ -50,7 +50,7 @@ function findStoredId({ directory: { record }, heard: { admission } }: StartInpu
   if (membership.state !== "joining" && membership.state !== "admitted") return undefined;
   // An admitted record without a directory id has lost files. So the member may have voted under this id already.
   if (membership.state === "admitted" && directoryId === undefined) return undefined;
-  const isRemoved = admission?.kind === "expired" && admission.askedId === membership.memberId;
+  const isRemoved = admission?.kind === "expired" && admission.requestedId === membership.memberId;
   return isRemoved ? undefined : membership.memberId;
 }
 
@@ -78,7 +78,7 @@ export function requestedRoleOf(input: StartInput): RequestedRole {
  *
  * @param dataProblem Why the member gives up the data that it still has, for the log.
  */
-export function askLeader(
+export function requestAdmission(
   { heard: responses, directory }: StartInput,
   about: "admission" | "dryRun",
   request: AdmissionRequest,
@@ -95,7 +95,7 @@ export function askLeader(
   );
   if (leader.kind !== "leader")
     return delayed({ ...leader, hearsOtherLeader: responses.notices.some(isFromLeader) });
-  const admissionVerdict = responses.admission?.askedId === id ? responses.admission : undefined;
+  const admissionVerdict = responses.admission?.requestedId === id ? responses.admission : undefined;
   const verdict = about === "dryRun" ? responses.dryRun : admissionVerdict;
   if (verdict === undefined) return pending(ask({ about, leader: leader.notice, request }));
   if (verdict.kind === "wait") return delayed({ kind: "leader-waits", why: verdict.why });

@@ -1,5 +1,5 @@
 import {
-  asks,
+  queryStep,
   emptyWith,
   createStartInput,
   IDENTITY,
@@ -42,7 +42,7 @@ describe("a member before its first run", () => {
   });
 
   it("takes the lineage of the leader, or else the one on which the members agree", () => {
-    expect(step({ notices: undefined })).toEqual(asks("notices"));
+    expect(step({ notices: undefined })).toEqual(queryStep("notices"));
     expect(step({ notices: [follower(6), LEADER] })).toHaveProperty("record.lineage", LINEAGE);
     const [earlier, stranger] = [undefined, { ...LINEAGE, clusterId: 9n }].map((lineage) => ({
       ...LEADER,
@@ -71,7 +71,7 @@ describe("a member before its first run", () => {
     const directory = emptyWith({ agreement: { clusterId: 8n, directories: new Map() } });
     const facts = createStartInput({}, directory, { notices: undefined });
     expect(firstRun(facts, ids).kind).toBe("write");
-    expect(firstRun(facts, ids, "admitted")).toEqual(asks("notices"));
+    expect(firstRun(facts, ids, "admitted")).toEqual(queryStep("notices"));
   });
 
   it("learns the addresses that the members of its cluster have vacated", () => {

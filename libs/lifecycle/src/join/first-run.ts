@@ -3,7 +3,7 @@ import { mergeVacated } from "../addresses";
 import { updateOwnBroker } from "../brokers";
 import type { StartInput, Notice } from "../facts";
 import { areRestoredApart, findLeader, isOfCluster } from "../observations";
-import { hasAskedForId, lineageOf, withAddresses, type Identity, type MemberRecord } from "../record";
+import { hasRequestedId, lineageOf, withAddresses, type Identity, type MemberRecord } from "../record";
 import { ask, wait, write, type Step } from "../step";
 
 type Ids = Pick<Identity, "memberId" | "clusterId" | "origin">;
@@ -23,7 +23,7 @@ export function firstRun(input: StartInput, ids: Ids, idSource: "admitted" | "li
     identity.clusterId === clusterId &&
     record.lineage?.clusterId === clusterId &&
     record.directoryId !== undefined &&
-    (idSource === "admitted" ? membership.state === "admitted" : !hasAskedForId(membership));
+    (idSource === "admitted" ? membership.state === "admitted" : !hasRequestedId(membership));
   if (!isStored) return storeIdentity(input, ids, idSource === "admitted");
   const lineage = lineageOf(record, clusterId);
   // Recording `--force-new-cluster` now keeps it from taking effect at the next start too.

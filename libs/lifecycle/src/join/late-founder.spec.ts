@@ -1,7 +1,7 @@
 import { peerResponses, begunWith, EMPTY_RESPONSE, initialMemberStep } from "../../testing/empty-founder";
 import {
   advised,
-  asks,
+  queryStep,
   DRAWS_NEW_ID,
   EMPTY,
   FOLLOWER,
@@ -74,8 +74,8 @@ describe("an empty initial member", () => {
     ["waits if another one is missing", undefined, listed(5n, "m5", false), { kind: "wait" }],
   ])("beside a cluster that needs one more voter %s", (_, directory, member, expected) => {
     const heard = peerResponses(begunWith(directory), undefined);
-    expect(initialMemberStep({ ...heard, members: undefined })).toEqual(asks("members"));
-    expect(initialMemberStep({ ...heard, reports: undefined })).toEqual(asks("reports"));
+    expect(initialMemberStep({ ...heard, members: undefined })).toEqual(queryStep("members"));
+    expect(initialMemberStep({ ...heard, reports: undefined })).toEqual(queryStep("reports"));
     expect(
       initialMemberStep({ ...heard, reports: [{ ...list(member), memberId: 2n, appliedIndex: 3 }] }),
     ).toMatchObject(expected);

@@ -1,7 +1,7 @@
 import type { StartInput, FoundCopy } from "../facts";
 import { wait, type Step } from "../step";
 import { firstRun } from "./first-run";
-import { askForMembers, findOwnId, hasOwnUrls, hasRun, healOrRefuse } from "./listed-member";
+import { queryMemberList, findOwnId, hasOwnUrls, hasRun, healOrRefuse } from "./listed-member";
 import { joinRestoredCluster } from "./restored-cluster";
 
 /** The evidence that the cluster has run without this initial member's current data directory. */
@@ -24,7 +24,7 @@ export function joinAsLateInitialMember(input: StartInput, memberId: bigint, ear
 
 function joinAsMember(input: StartInput, memberId: bigint, { hasLostData, isResponseHidden }: ClusterHasRun): Step | undefined {
   // An initial member that has lost its data never votes, even if the majority needs it.
-  const list = askForMembers(
+  const list = queryMemberList(
     input,
     (member) => !hasRun(member) && (member.id === memberId ? !hasLostData : hasOwnUrls(input, member)),
   );

@@ -1,7 +1,7 @@
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import {
   advised,
-  asks,
+  queryStep,
   DRAWS_NEW_ID,
   EMPTY,
   emptyWith,
@@ -68,7 +68,7 @@ describe("an empty member that a person has added", () => {
   const added = { whenEmpty: "added" } as const;
 
   it("waits for the list of members, and takes the id at its peer URLs, in any order", () => {
-    expect(next(added, EMPTY, { members: undefined })).toEqual(asks("members"));
+    expect(next(added, EMPTY, { members: undefined })).toEqual(queryStep("members"));
     expect(advised(added, EMPTY)).toMatchObject({
       kind: "wait",
       reason: { kind: "member-id-unknown" },
@@ -91,7 +91,7 @@ describe("an empty member that a person has added", () => {
 
   it("is admitted without being listed only with --auto-heal, or by a recovered cluster", () => {
     const members = list();
-    expect(next(added, EMPTY, { members, notices: undefined })).toEqual(asks("notices"));
+    expect(next(added, EMPTY, { members, notices: undefined })).toEqual(queryStep("notices"));
     expect(advised(added, EMPTY, { members })).toMatchObject({
       reason: { kind: "not-listed" },
       ...says(/no member has the peer URL http:..m1/),
@@ -109,7 +109,7 @@ describe("an empty member that a person has added", () => {
     const stranger = { ...LEADER, sender: 9n, lineage: { clusterId: 9n, ancestors: [] } };
 
     it("asks the members of its own cluster for its past", () => {
-      expect(next(node, UNUSED, { notices: undefined })).toEqual(asks("notices"));
+      expect(next(node, UNUSED, { notices: undefined })).toEqual(queryStep("notices"));
       expect(advised(node, UNUSED)).toMatchObject({
         reason: { kind: "cluster-silent", hearsOther: false },
         remedy: { kind: "restore-majority" },
@@ -120,7 +120,7 @@ describe("an empty member that a person has added", () => {
         remedy: { kind: "choose-cluster" },
       });
       expect(next(node, UNUSED, { notices: [stranger, LEADER] })).toEqual(
-        asks("past", { self: 1n, asked: [2n], clusterIdentity: { clusterId: 8n } }),
+        queryStep("past", { self: 1n, peerIds: [2n], clusterIdentity: { clusterId: 8n } }),
       );
     });
 
@@ -142,7 +142,7 @@ describe("an empty member that a person has added", () => {
     });
 
     it.each([
-      [undefined, asks("dryRun", { request: { id: 77n, requestedRole: "return", clusterId: 8n } })],
+      [undefined, queryStep("dryRun", { request: { id: 77n, requestedRole: "return", clusterId: 8n } })],
       [{ kind: "granted" }, DRAWS_NEW_ID],
       [{ kind: "refused" }, joinsAs(1n)],
       [{ kind: "expired" }, joinsAs(1n)],

@@ -10,7 +10,7 @@ import type { StartInput, ListedMember, MemberList, MemberReport } from "../fact
 import { isAtRenamedBrokers, isClusterRecovered, isFromLeader, isOfCluster } from "../observations";
 import type { Identity } from "../record";
 import { ask, refuse, wait, type Step } from "../step";
-import { askLeader, joinUnderNewId } from "./admission";
+import { requestAdmission, joinUnderNewId } from "./admission";
 import { firstRun } from "./first-run";
 
 /** Decides for a member or a raft-node that an operator has added. */
@@ -23,7 +23,7 @@ export function joinAsAdded(input: StartInput): Step {
 /** Joins as the member that has this process's peer URLs in the member list. */
 function joinByPeerUrls(input: StartInput): Step {
   const isSelf = (member: ListedMember): boolean => hasOwnUrls(input, member);
-  const list = askForMembers(input, isSelf);
+  const list = queryMemberList(input, isSelf);
   if (list === undefined) return wait({ kind: "member-id-unknown" });
   if ("kind" in list) return list;
   const self = list.members.find(isSelf);
@@ -50,7 +50,7 @@ function joinById(input: StartInput, { memberId, clusterId }: Pick<Identity, "me
       hearsOther: notices.length > 0,
     });
   if (runHistory === undefined)
-    return ask({ about: "past", self: memberId, asked: peers, clusterIdentity: { clusterId } });
+    return ask({ about: "past", self: memberId, peerIds: peers, clusterIdentity: { clusterId } });
   // An initial member gives its directory an id before the others agree on it. So a directory without one is not the agreed one.
   const hasLostDirectory = runHistory === "has-founded" && directory.record.directoryId === undefined;
   if (runHistory === "has-run" || hasLostDirectory) return healOrRefuse(input, memberId);
@@ -58,7 +58,7 @@ function joinById(input: StartInput, { memberId, clusterId }: Pick<Identity, "me
   const isNeededForMajority = runHistory !== "unknown" && !notices.some(isFromLeader);
   if (!flags.autoHeal || isNeededForMajority || isResumed) return keepId();
   // The member may have healed before, and lost its data under a later id. The leader then knows its name.
-  const outcome = askLeader(input, "dryRun", { id: randomIds.memberId, requestedRole: "return", clusterId });
+  const outcome = requestAdmission(input, "dryRun", { id: randomIds.memberId, requestedRole: "return", clusterId });
   if (outcome.kind === "pending") return outcome.step;
   return outcome.kind === "granted" ? joinUnderNewId(input) : keepId();
 }
@@ -107,7 +107,7 @@ export function healOrRefuse(input: StartInput, formerId: bigint | undefined): S
  *
  * @returns `undefined` if no majority confirms a list, and the cluster doesn't depend on the voter that `isAwaited` selects.
  */
-export function askForMembers(
+export function queryMemberList(
   { heard: responses }: StartInput,
   isAwaited: (member: ListedMember) => boolean,
 ): MemberList | Step | undefined {

@@ -1,5 +1,5 @@
 import { AFTER_FAILOVER, ORDER_TO_FOLLOW } from "../../testing/recovered-cluster";
-import { asks, next, OFFLINE, RAFT_NODE, RUN, successor, usedWith } from "../../testing/starting-member";
+import { queryStep, next, OFFLINE, RAFT_NODE, RUN, successor, usedWith } from "../../testing/starting-member";
 import { afterRecovery } from "../recovery";
 
 describe("a starting member with data", () => {
@@ -10,10 +10,10 @@ describe("a starting member with data", () => {
       ["http://m2", "http://m3", "http://m4"],
     ];
     expect(next({ givenPeers: ["http://m3"] }, directory, { greetings: undefined }, OFFLINE)).toEqual(
-      asks("greetings", { urls: [...own, ...others], purpose: "start", waitsFor: own }),
+      queryStep("greetings", { urls: [...own, ...others], purpose: "start", waitsFor: own }),
     );
     expect(next({}, {}, { greetings: undefined })).toEqual(
-      asks("greetings", { urls: ["http://m2"], purpose: "check" }),
+      queryStep("greetings", { urls: ["http://m2"], purpose: "check" }),
     );
   });
 
@@ -21,7 +21,7 @@ describe("a starting member with data", () => {
     expect(next({ hasOwnBroker: false }, {}, { greetings: undefined }).kind).toBe("run");
     expect(
       next({}, usedWith({ etcdRestore: { revivedClusterId: 8n } }), { greetings: undefined }),
-    ).toMatchObject(asks("greetings"));
+    ).toMatchObject(queryStep("greetings"));
   });
 
   it("greets as a possible clone that was restored on purpose, and keeps its data", () => {
@@ -29,7 +29,7 @@ describe("a starting member with data", () => {
       etcdRestore: { revivedClusterId: 8n },
       addresses: { vacated: [{ memberId: 1n, url: "http://old" }] },
     });
-    expect(next({}, directory, { greetings: undefined })).toMatchObject(asks("greetings"));
+    expect(next({}, directory, { greetings: undefined })).toMatchObject(queryStep("greetings"));
     expect(next({}, directory, { greetings: [successor(5)] }).kind).toBe("run");
   });
 

@@ -1,6 +1,6 @@
 import {
   advised,
-  asks,
+  queryStep,
   CORRUPTION,
   dataUpTo,
   GRANTED,
@@ -68,7 +68,7 @@ describe("healing", () => {
   const lost = { contents: "log-lost" } as const;
 
   it("fetches a corrupt state again without asking a leader, once there is room", () => {
-    expect(next(heal, state, { room: undefined })).toEqual(asks("room", { part: "state" }));
+    expect(next(heal, state, { room: undefined })).toEqual(queryStep("room", { part: "state" }));
     expect(advised(heal, state, { room: { hindrance: "full" } })).toMatchObject({
       kind: "wait",
       reason: { kind: "no-room", hindrance: "full" },
@@ -89,12 +89,12 @@ describe("healing", () => {
     ["a lost log", lost, undefined],
   ])("asks the leader before it gives up %s", (_, directory, formerId) => {
     const request = { id: 77n, formerId, clusterId: 8n, committed: dataUpTo(10).committed };
-    expect(next(heal, directory, { notices: [LEADER] })).toMatchObject(asks("dryRun", { request }));
+    expect(next(heal, directory, { notices: [LEADER] })).toMatchObject(queryStep("dryRun", { request }));
   });
 
   it("measures only retired data, and notes the writes of diverged ones once", () => {
     expect(next(heal, retired("diverged", { fromIndex: 9 }), { ownData: undefined })).toEqual(
-      asks("ownData", { fromIndex: 9 }),
+      queryStep("ownData", { fromIndex: 9 }),
     );
     expect(next(heal, { corruption: CORRUPTION }, { ...GRANTED, ownData: undefined }).kind).toBe(
       "quarantine",

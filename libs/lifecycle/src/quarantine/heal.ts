@@ -1,7 +1,7 @@
 import type { RefusalReason, Unfitness } from "../advice";
 import { connectAs } from "../brokers";
 import type { StartInput } from "../facts";
-import { askLeader } from "../join";
+import { requestAdmission } from "../join";
 import { retirementIn, type Identity, type Retired } from "../record";
 import { ask, refuse, write, type Step } from "../step";
 import { extraWritesIn } from "./extra-writes";
@@ -49,7 +49,7 @@ function quarantineLog(input: StartInput, identity: Identity, dataProblem: Unfit
     clusterId: identity.clusterId,
     committed: responses.ownData === "unreadable" ? undefined : responses.ownData?.committed,
   };
-  const outcome = askLeader(input, "dryRun", request, dataProblem);
+  const outcome = requestAdmission(input, "dryRun", request, dataProblem);
   if (outcome.kind === "pending") return outcome.step;
   if (outcome.kind === "refused")
     return refuse({ kind: "healing-refused", verdict: outcome.verdict, unfitness: dataProblem });

@@ -1,5 +1,5 @@
 import {
-  asks,
+  queryStep,
   GRANTED,
   LEADER,
   next,
@@ -42,7 +42,7 @@ describe("a member of a replaced cluster", () => {
     };
     const step = (heard: Heard, more = {}) => next({}, directory, { notices: [LEADER], ...heard }, more);
     expect(step({ greetings: [successor(5)] }, OFFLINE)).toHaveProperty("network.brokerCluster", "c~9");
-    expect(step({})).toMatchObject(asks("dryRun", { request: { id: 77n, requestedRole: "voter" } }));
+    expect(step({})).toMatchObject(queryStep("dryRun", { request: { id: 77n, requestedRole: "voter" } }));
     expect(step({ dryRun: { kind: "expired", why: "" } }).kind).toBe("refuse");
     expect(withAdvice(step(GRANTED))).toMatchObject({
       warning: { kind: "member-quarantined", after: "recovery", extraWrites },

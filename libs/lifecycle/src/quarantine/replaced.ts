@@ -1,6 +1,6 @@
 import { findClusterToRejoin } from "../brokers";
 import type { StartInput } from "../facts";
-import { askLeader, requestedRoleOf } from "../join";
+import { requestAdmission, requestedRoleOf } from "../join";
 import { isClusterFailedOver } from "../observations";
 import type { Retired } from "../record";
 import { refuse, type Step } from "../step";
@@ -13,7 +13,7 @@ import { recordExtraWrites } from "./extra-writes";
 export function quarantineReplacedData(input: StartInput, retirement: Retired): Step {
   const searchStep = findClusterToRejoin(input);
   if (searchStep !== undefined) return searchStep;
-  const outcome = askLeader(input, "dryRun", {
+  const outcome = requestAdmission(input, "dryRun", {
     id: input.drawn.memberId,
     requestedRole: requestedRoleOf(input),
   });

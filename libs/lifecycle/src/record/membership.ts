@@ -28,6 +28,6 @@ export function admittedIdOf(membership: Membership): bigint | undefined {
 }
 
 /** Whether this directory has asked the leader for an id of its own, and was not refused. */
-export function hasAskedForId(membership: Membership): boolean {
+export function hasRequestedId(membership: Membership): boolean {
   return membership.state === "joining" || admittedIdOf(membership) !== undefined;
 }

@@ -13,4 +13,4 @@ export {
   type SignOfLife,
   type Survey,
 } from "./survey";
-export { buildSurvey, membersToAsk, withName, type SurveyResponse } from "./survey-answers";
+export { buildSurvey, membersToQuery, withName, type SurveyResponse } from "./survey-answers";

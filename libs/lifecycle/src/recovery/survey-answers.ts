@@ -31,7 +31,7 @@ export interface SurveyResponses {
 }
 
 /** Returns the listed members that have not answered yet. */
-export function membersToAsk(responses: SurveyResponses): KnownMember[] {
+export function membersToQuery(responses: SurveyResponses): KnownMember[] {
   const { members = [] } = findNewestMemberList(responses) ?? {};
   // During a healing, a voter and its replacement share their addresses. The process that runs there is queried once.
   const isReplaced = (member: KnownMember): boolean =>

@@ -10,7 +10,7 @@ import {
   REPLACED,
 } from "../../testing/recovered-cluster";
 import {
-  asks,
+  queryStep,
   dataUpTo,
   FORK,
   greeting,
@@ -30,7 +30,7 @@ describe("a member of a replaced cluster", () => {
   const late = { ...dataUpTo(12), ledAt: REPLACED_AT + 1, wroteAt: REPLACED_AT + 1 };
 
   it("measures its data before it gives way", () => {
-    expect(next({}, {}, { greetings, ownData: undefined })).toEqual(asks("ownData", { fork: FORK }));
+    expect(next({}, {}, { greetings, ownData: undefined })).toEqual(queryStep("ownData", { fork: FORK }));
   });
 
   it.each([

@@ -1,7 +1,7 @@
 import { AFTER_FAILOVER, ORDER_TO_FOLLOW } from "../../testing/recovered-cluster";
 import {
   advised,
-  asks,
+  queryStep,
   CORRUPTION,
   IDENTITY,
   LINEAGE,
@@ -34,7 +34,7 @@ describe("--force-new-cluster", () => {
       addresses: { formerPeers: ["http://m4"] },
     });
     const voters = [{ name: "m2", peerUrls: ["http://m2"] }];
-    expect(next(force, directory, { voters: undefined })).toEqual(asks("voters"));
+    expect(next(force, directory, { voters: undefined })).toEqual(queryStep("voters"));
     expect(next(force, directory, { voters })).toMatchObject({
       record: {
         lineage: { clusterId: 21n, ancestors },

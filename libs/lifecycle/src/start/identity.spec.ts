@@ -1,6 +1,6 @@
 import {
   advised,
-  asks,
+  queryStep,
   CORRUPTION,
   IDENTITY,
   JOINING,
@@ -38,7 +38,7 @@ describe("a raft-node with data, and no ids in its flags", () => {
 
   it.each([undefined, IDENTITY])("takes its ids and its cluster from the log otherwise", (identity) => {
     const directory = { anchor, record: { ...RUN, identity } };
-    expect(next(NODE_WITHOUT_IDS, directory)).toMatchObject(asks("log"));
+    expect(next(NODE_WITHOUT_IDS, directory)).toMatchObject(queryStep("log"));
     const log = { ...anchor, cluster: "stored" };
     expect(next(NODE_WITHOUT_IDS, directory, { log })).toMatchObject({ record: { identity: log } });
   });
@@ -53,7 +53,7 @@ describe("a raft-node with data, and no ids in its flags", () => {
     const identity = { ...IDENTITY, forced: { clusterId: 20n, token: "c" }, cluster: "former" };
     const directory = { anchor: { memberId: 1n, clusterId: 20n }, record: { ...RUN, identity } };
     expect(next({ ...NODE_WITHOUT_IDS, forceNewCluster: true }, directory)).toMatchObject({ data: "force" });
-    expect(next(NODE_WITHOUT_IDS, directory)).toMatchObject(asks("log"));
+    expect(next(NODE_WITHOUT_IDS, directory)).toMatchObject(queryStep("log"));
   });
 
   it("corrects a name of the cluster that it could not check", () => {
@@ -69,7 +69,7 @@ describe("a raft-node with data, and no ids in its flags", () => {
     (corruption) => {
       const step = (heard: Heard) =>
         advised({ ...NODE_WITHOUT_IDS, cluster: "d" }, { anchor: IDENTITY, corruption }, heard);
-      expect(step({})).toMatchObject(asks("log"));
+      expect(step({})).toMatchObject(queryStep("log"));
       expect(step({ log: IDENTITY })).toMatchObject({
         reason: { kind: "other-cluster-name", stored: "c" },
         ...says(/cluster c, not of d/),

@@ -1,6 +1,6 @@
 import { ANY_MARK } from "@quorate/lineage";
 import {
-  asks,
+  queryStep,
   IDENTITY,
   joinsAs,
   next,
@@ -47,7 +47,7 @@ describe("a member that has just taken over from etcd", () => {
   it("looks for a successor once", () => {
     const done = { takeover: { kind: "done" } } as const;
     expect(next({}, {}, { greetings: undefined }, { ...done, ...OFFLINE })).toEqual(
-      asks("greetings", { urls: IDENTITY.peers, purpose: "check" }),
+      queryStep("greetings", { urls: IDENTITY.peers, purpose: "check" }),
     );
     expect(next({}, {}, {}, done).kind).toBe("run");
     expect(

@@ -103,7 +103,7 @@ describe("a member that has followed a failover", () => {
     const record = afterRecovery(RUN, { ...ORDER_TO_FOLLOW, mayBeUnlisted: true });
     const notices = [{ ...LEADER, lineage: AFTER_FAILOVER }];
     const after = (verdict: object) =>
-      next({}, { record }, { notices, admission: { ...verdict, askedId: 1n } });
+      next({}, { record }, { notices, admission: { ...verdict, requestedId: 1n } });
     expect(after({ kind: "wait", why: "" })).toMatchObject({ kind: "wait" });
     expect(after({ kind: "granted" })).toEqual({ kind: "write", record: { ...record, recovery: NONE } });
     expect(after({ kind: "expired" })).toMatchObject({ record: { retirement: { state: "replaced" } } });

@@ -12,7 +12,7 @@ import { leftUrls, recordAfterMove } from "../addresses";
 import type { StartWarning } from "../advice";
 import { connectAs } from "../brokers";
 import type { StartInput } from "../facts";
-import { askLeader, joinUnderNewId, needsNewId, requestedRoleOf } from "../join";
+import { requestAdmission, joinUnderNewId, needsNewId, requestedRoleOf } from "../join";
 import { findLeader, lookForRunningSelf } from "../observations";
 import { healUnfitData, quarantineReplacedData } from "../quarantine";
 import { lineageOf, NONE, retirementIn, withAddresses, type Identity } from "../record";
@@ -73,7 +73,7 @@ function confirmMembership(input: StartInput, identity: Identity): Step | undefi
   const connection = connectAs(input, identity);
   if (connection !== undefined) return connection;
   const { memberId: id, clusterId, peers } = identity;
-  const outcome = askLeader(input, "admission", { id, clusterId, requestedRole: requestedRoleOf(input) });
+  const outcome = requestAdmission(input, "admission", { id, clusterId, requestedRole: requestedRoleOf(input) });
   switch (outcome.kind) {
     case "granted":
       return write({ ...record, recovery: NONE });

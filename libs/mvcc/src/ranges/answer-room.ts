@@ -18,7 +18,7 @@ const LAST_ROWS_MAX = 10_000;
 /** A budget for the bytes of key-values that a group of commands, such as an apply batch, reads into memory for its responses. A range that exceeds the budget becomes an `UnreadRange`, and is read later. */
 export class ResponseBudget {
   /** The bytes of the key-values that were measured so far, also of those that did not fit. */
-  askedBytes = 0;
+  requestedBytes = 0;
   #leftBytes: number;
 
   /** @param unsentBytes The key-values that earlier responses still hold, because their clients haven't fetched them. */
@@ -41,7 +41,7 @@ export class ResponseBudget {
   takes(view: ReadView, request: RangeRequest, currentRevision: Revision): boolean {
     if (this.bytesMax === Infinity || request.countOnly) return true;
     const bytes = this.#measureLastKeys(view, request, currentRevision) ?? this.#measureByScan(view, request, currentRevision);
-    this.askedBytes += bytes;
+    this.requestedBytes += bytes;
     this.#leftBytes -= bytes;
     return bytes === 0 || this.#leftBytes >= 0;
   }

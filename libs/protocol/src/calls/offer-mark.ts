@@ -27,7 +27,7 @@ export function hasOfferMark(range: Uint8Array): boolean {
 }
 
 /** Returns whether a range is a request for offers that is short enough to be served as one. Such requests share batches, so a long range would delay those of other workers. */
-export function asksForOffers(bytes: Uint8Array, range: RangeRequest): boolean {
+export function isShortOfferRequest(bytes: Uint8Array, range: RangeRequest): boolean {
   const hasFewJobs = range.limit > 0 && range.limit <= OFFERED_JOBS_MAX;
   return hasOfferMark(bytes) && hasFewJobs && !isLongRange({ ...range, limit: 1 });
 }

@@ -33,7 +33,7 @@ const RENEWAL_TIMEOUTS = { first: 5, max: 60 };
 interface TrackedObject {
   readonly voters: readonly MemberId[];
   state: ObjectState["kind"];
-  askedAt: number;
+  lastRequestAt: number;
   nextClaimAt: number;
 }
 
@@ -111,7 +111,7 @@ export class Witness {
     }
     for (const { object: witnessKey, voters } of sets)
       if (witnessKey !== undefined && !this.#objects.has(witnessKey))
-        this.#objects.set(witnessKey, { voters, state: "unknown", askedAt: -Infinity, nextClaimAt: 0 });
+        this.#objects.set(witnessKey, { voters, state: "unknown", lastRequestAt: -Infinity, nextClaimAt: 0 });
     this.wasInUse ||= this.isInUse;
   }
 
@@ -126,7 +126,7 @@ export class Witness {
 
   /** Makes the next tick read the witness objects, because another member may just have claimed one. */
   readSoon(): void {
-    for (const tracked of this.#objects.values()) tracked.askedAt = -Infinity;
+    for (const tracked of this.#objects.values()) tracked.lastRequestAt = -Infinity;
   }
 
   tick(): void {
@@ -137,8 +137,8 @@ export class Witness {
     // Once is enough, because the response to a claim tells the same as a read.
     if (this.#now - this.#leaderSeenAt === timeout) this.readSoon();
     for (const [witnessKey, tracked] of this.#objects) {
-      if (this.#now - tracked.askedAt < READ_TIMEOUTS * timeout) continue;
-      tracked.askedAt = this.#now;
+      if (this.#now - tracked.lastRequestAt < READ_TIMEOUTS * timeout) continue;
+      tracked.lastRequestAt = this.#now;
       this.member.emit({ kind: "ask-witness", object: witnessKey });
     }
   }
@@ -165,7 +165,7 @@ export class Witness {
   claim({ object: witnessKey, half }: Claim): void {
     const tracked = this.#objects.get(witnessKey)!;
     if (this.#now < tracked.nextClaimAt) return;
-    tracked.askedAt = this.#now;
+    tracked.lastRequestAt = this.#now;
     tracked.nextClaimAt = this.#now + this.options.electionTimeoutTicks;
     this.member.emit({ kind: "ask-witness", object: witnessKey, claim: half });
   }

@@ -45,7 +45,7 @@ export class RandomOperator {
 
   read(member: SimulatedMember): void {
     const id = this.#nextId++;
-    this.#cluster.checker.readAsked(id);
+    this.#cluster.checker.readRequested(id);
     this.#cluster.step(member, { kind: "read-index", id });
   }
 

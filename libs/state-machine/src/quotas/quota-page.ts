@@ -16,13 +16,13 @@ export interface Accounts {
   readonly users: PrefixTable<Account>;
 }
 
-export interface Asker {
+export interface QuotaRequester {
   readonly access: AccessControl;
   readonly caller: Caller | undefined;
 }
 
 /** Lists the quotas that match the query and that the caller may see. */
-export function quotaPage(accounts: Accounts, query: QuotaQuery, requester: Asker, revisions: StoreRevisions): QuotaPage {
+export function quotaPage(accounts: Accounts, query: QuotaQuery, requester: QuotaRequester, revisions: StoreRevisions): QuotaPage {
   const limit = query.limit > 0 ? Math.min(query.limit, PAGE_QUOTAS_MAX) : PAGE_QUOTAS_MAX;
   const quotas: Quota[] = [];
   let bytes = 0;
@@ -52,7 +52,7 @@ function* matchingAccounts({ prefixes, users }: Accounts, { prefix, user, from }
   else if (userAccount !== undefined) yield userAccount;
 }
 
-function maySee({ access, caller }: Asker, { kind, name }: Account): boolean {
+function maySee({ access, caller }: QuotaRequester, { kind, name }: Account): boolean {
   if (access.refusalOfRoot(caller) === undefined) return true;
   if (kind === "user") return equalBytes(name, utf8(caller?.user ?? ""));
   const range = { key: name, rangeEnd: afterPrefix(name) ?? Uint8Array.of(0) };

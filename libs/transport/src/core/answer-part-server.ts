@@ -30,14 +30,14 @@ export function announceHeld(bytes: number): Headers {
 /** The source of the parts of a deferred response. */
 export interface HeldParts {
   /** @param start The position of the part, as the requester has sent it. */
-  ask(start: number, send: (part: Uint8Array) => void): void;
+  readPart(start: number, send: (part: Uint8Array) => void): void;
   close?(): void;
 }
 
 /** @param payload Must not change any more. */
 export function partsOf(payload: ByteSource, partBytes: number): HeldParts {
   return {
-    ask: (start, send) => {
+    readPart: (start, send) => {
       if (start >= 0 && start < payload.length) send(payload.subarray(start, start + partBytes));
     },
   };
@@ -66,7 +66,7 @@ export class ResponsePartServer {
     const { parts, inbox } = this.options;
     if (reply === undefined || inboxOf(reply) !== inbox) return;
     this.#restartExpiryTimer();
-    parts.ask(Number(textOf(from)), (part) => this.link.send(reply, part, undefined, undefined));
+    parts.readPart(Number(textOf(from)), (part) => this.link.send(reply, part, undefined, undefined));
   };
 
   close(): void {

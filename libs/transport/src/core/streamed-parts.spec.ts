@@ -11,7 +11,7 @@ function build(pieceBytes: number) {
   const parts = new StreamedParts(stream, PART_BYTES, () => (seen.ends += 1));
   const ask = (index: number): number[] | undefined => {
     let part: number[] | undefined;
-    parts.ask(index * PART_BYTES, (bytes) => (part = [...bytes]));
+    parts.readPart(index * PART_BYTES, (bytes) => (part = [...bytes]));
     return part;
   };
   return { seen, ask };

@@ -26,7 +26,7 @@ export class StreamedParts {
     private readonly ended: () => void,
   ) {}
 
-  ask(start: number, send: Send): void {
+  readPart(start: number, send: Send): void {
     const index = start / this.partBytes;
     // A request far ahead would fill the memory with the parts before it.
     const isNear = index >= this.#readParts && index < this.#firstUnsent + 2 * WINDOW_PARTS;

@@ -7,7 +7,7 @@ import { polled, useLive } from "../loading";
 const BATCH_MS = 300;
 
 interface Times {
-  readonly asked: string;
+  readonly requestKey: string;
   readonly byRevision: ReadonlyMap<number, RevisionTime>;
 }
 
@@ -17,9 +17,9 @@ export function useRevisionTimes(revisions: readonly number[]): ReadonlyMap<numb
   latest.current = revisions;
   const load = async (signal: AbortSignal, last: Times | undefined): Promise<Times> => {
     const requested = latest.current.slice(0, TIMED_REVISIONS_MAX);
-    if (last?.asked === requested.join()) return last;
+    if (last?.requestKey === requested.join()) return last;
     const times = requested.length === 0 ? [] : await readRevisionTimes(requested, signal);
-    return { asked: requested.join(), byRevision: new Map(times.map((time) => [time.revision, time])) };
+    return { requestKey: requested.join(), byRevision: new Map(times.map((time) => [time.revision, time])) };
   };
   return useLive(polled(load, { everyMs: BATCH_MS, needs: "gateway" }), []).value?.byRevision ?? new Map();
 }

@@ -53,7 +53,7 @@ export class LeaderTracker {
 
   constructor(
     /** The interval of requests to the nodes while no leader is known, in milliseconds. */
-    private readonly askIntervalMs: number,
+    private readonly pollIntervalMs: number,
     private readonly transport: Transport,
     private readonly subjects: Subjects,
     private readonly clock: Clock,
@@ -198,7 +198,7 @@ export class LeaderTracker {
     this.transport.publish(this.subjects.leader, EMPTY_BYTES);
     if (this.#leader !== undefined) return;
     this.#pollTimer?.cancel();
-    this.#pollTimer = this.clock.setTimer(this.askIntervalMs, () => {
+    this.#pollTimer = this.clock.setTimer(this.pollIntervalMs, () => {
       if (this.#leader !== undefined) return;
       if (this.#view.age()) this.#changed();
       else this.#requestNotices();

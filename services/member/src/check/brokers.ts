@@ -2,7 +2,7 @@ import { hideCredentials, messageOf, systemClock } from "@quorate/base";
 import { failure, ok, warning, type Finding } from "@quorate/options";
 import { parseClusterName } from "@quorate/protocol";
 import {
-  askBroker,
+  fetchBrokerInfo,
   brokerAccess,
   BrokerClosedError,
   BrokerUnreachableError,
@@ -64,7 +64,7 @@ export async function checkBrokerLogin({
 async function checkBroker(url: string, tls: BrokerTlsSettings | undefined): Promise<Finding> {
   const subject = `broker ${hideCredentials(url)}`;
   try {
-    const { version, cluster, payloadBytesMax, isLameDuck, others } = await askBroker(url, RESPONSE_TIMEOUT_MS, tls);
+    const { version, cluster, payloadBytesMax, isLameDuck, others } = await fetchBrokerInfo(url, RESPONSE_TIMEOUT_MS, tls);
     if (payloadBytesMax < PAYLOAD_BYTES_MIN)
       return failure(subject, {
         text: `it accepts messages of up to ${payloadBytesMax} bytes, and ${PAYLOAD_BYTES_MIN} are needed`,

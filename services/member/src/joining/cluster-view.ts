@@ -3,7 +3,7 @@ import { AccessError, QuorateClient } from "@quorate/client";
 import type { MemberList, MemberReport } from "@quorate/lifecycle";
 import type { ClusterName } from "@quorate/protocol";
 import { roleOfLearnerFlag } from "@quorate/quorum";
-import { askForReports, askForStatus } from "@quorate/raft-node";
+import { queryMemberReports, queryNodeStatus } from "@quorate/raft-node";
 import { requestOnce, type Transport } from "@quorate/transport";
 import {
   decodeLeaderNotice,
@@ -43,7 +43,7 @@ export class ClusterView {
   }
 
   reports(known: readonly bigint[] = []): Promise<MemberReport[]> {
-    return askForReports({ transport: this.transport, subjects: this.#subjects }, known);
+    return queryMemberReports({ transport: this.transport, subjects: this.#subjects }, known);
   }
 
   /** Gets the member list from the leader instead of a gateway. That is needed while authentication is on, because a member has no user. */
@@ -55,7 +55,7 @@ export class ClusterView {
     const emptyRead = encodeReadRequest({ reads: [], serializable: false });
     const confirmation = await this.#request(this.#subjects.node(leader, "read"), emptyRead);
     if (confirmation === undefined || decodeNodeResponse(confirmation).kind !== "results") return undefined;
-    return askForStatus(leader, { transport: this.transport, subjects: this.#subjects });
+    return queryNodeStatus(leader, { transport: this.transport, subjects: this.#subjects });
   }
 
   #request(subject: string, request: Uint8Array = EMPTY_BYTES): Promise<Uint8Array | undefined> {

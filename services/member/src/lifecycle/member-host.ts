@@ -153,13 +153,13 @@ export class MemberHost extends NodeHost implements WatchedHost {
     return { ...super.draw(), clusterId: { renamed: drawClusterId(false), separated: drawClusterId(true) } };
   }
 
-  override async ask(question: Question): Promise<Partial<QueryResponses>> {
+  override async query(question: Question): Promise<Partial<QueryResponses>> {
     if (question.about === "members")
       return { members: (await (await this.#memberListClient()).confirmed()) ?? "unconfirmed" };
     if (question.about === "callers") return { callers: this.callers(), sideReports: this.#sideReports() };
     if (question.about === "notices") await this.#serveRetiredData();
     if (question.about !== "greetings") {
-      const responses = await super.ask(question);
+      const responses = await super.query(question);
       this.#ownData = responses.ownData ?? this.#ownData;
       return responses;
     }

@@ -15,7 +15,7 @@ const HASH_TIMEOUT_MS = 120_000;
  *
  * @throws {Error} There is no response with a hash.
  */
-export async function askEtcdForHash(
+export async function requestEtcdHash(
   { clusterId, memberId, members }: EtcdDirectory,
   revision: number,
   options: MemberOptions,

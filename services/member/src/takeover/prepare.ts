@@ -19,7 +19,7 @@ import { tryLock } from "../folder/file-lock";
 import { lockHolder } from "../folder/lock-holder";
 import type { MemberOptions } from "../options/member-options";
 import { EtcdDirectory, etcdPaths } from "./etcd-folder";
-import { askEtcdForHash } from "./etcd-hash";
+import { requestEtcdHash } from "./etcd-hash";
 import {
   STEP_BYTES,
   UnusableCopyError,
@@ -47,7 +47,7 @@ export interface PrepareSettings {
   /** Keeps following etcd's changes until etcd stops. */
   readonly follows: boolean;
   /** Asks etcd for its HashKV whatever its size, also if the copy was verified before. */
-  readonly asksForHash: boolean;
+  readonly forcesHashCheck: boolean;
 }
 
 export interface PrepareDependencies {
@@ -237,7 +237,7 @@ class Preparation {
     const { say } = this.dependencies;
     const from = this.#copy.progress.revision;
     await this.#catchUpInRounds();
-    if (!this.#copy.progress.wasCompared || this.given.settings.asksForHash) {
+    if (!this.#copy.progress.wasCompared || this.given.settings.forcesHashCheck) {
       await this.#verify();
       await this.#catchUpInRounds();
     }
@@ -295,11 +295,11 @@ class Preparation {
     const { revision } = this.#copy.progress;
     let whyNoHash: string | undefined;
     if (!(await isEtcdRunning(databasePath))) whyNoHash = "etcd doesn't run";
-    else if (!settings.asksForHash && statSync(databasePath).size > HASHED_BYTES_MAX)
+    else if (!settings.forcesHashCheck && statSync(databasePath).size > HASHED_BYTES_MAX)
       whyNoHash = "etcd would hold back writes while it hashes this much. --hash-kv asks it all the same";
     const etcdHash =
       whyNoHash === undefined
-        ? await askEtcdForHash(this.#etcd, revision, options).catch(
+        ? await requestEtcdHash(this.#etcd, revision, options).catch(
             (error: unknown) => void (whyNoHash = messageOf(error)),
           )
         : undefined;

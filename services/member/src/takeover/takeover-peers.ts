@@ -69,7 +69,7 @@ export class TakeoverPeers implements Disposable {
   }
 
   /** Sends a request to all members at once, and waits for half a second at most. */
-  ask(members: readonly bigint[], request: BallotQuestion): Promise<ReadonlyMap<bigint, PeerResponse>> {
+  broadcast(members: readonly bigint[], request: BallotQuestion): Promise<ReadonlyMap<bigint, PeerResponse>> {
     const pending = members.map(async (id) => [id, await this.#requestFrom(id, request)] as const);
     return Promise.all(pending).then((responses) => new Map(responses));
   }

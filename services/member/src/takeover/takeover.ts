@@ -134,10 +134,10 @@ export class Takeover {
       connection,
     );
     for (;;) {
-      const responses = await peers.ask(others, { kind: "report" });
+      const responses = await peers.broadcast(others, { kind: "report" });
       if (await this.#mayJoin(responses, connection))
         return await this.#follow(await this.#findServingSource(others, peers, handovers), { conversion, handovers });
-      if (this.#choice === undefined) await this.#choose(responses, (question) => peers.ask(others, question));
+      if (this.#choice === undefined) await this.#choose(responses, (question) => peers.broadcast(others, question));
       const choice = this.#choice;
       if (choice?.source === memberId) {
         handovers.offer(await this.#runAsSource(conversion));
@@ -272,7 +272,7 @@ export class Takeover {
     const candidates = this.#choice === undefined ? others : [this.#choice.source];
     let failedAttempts = 0;
     for (const endAt = clock.now() + HANDOVER_WAIT_MS; ; await pause(HANDOVER_POLL_MS, clock)) {
-      const responses = [...(await peers.ask(candidates, { kind: "report" })).values()];
+      const responses = [...(await peers.broadcast(candidates, { kind: "report" })).values()];
       const readyChecks = candidates.map(async (id) =>
         (await handovers.hasOffer(id)) ? id : Promise.reject(new Error()),
       );

@@ -44,7 +44,7 @@ function firstSetVariable(env: NodeJS.ProcessEnv, names: readonly string[]): str
 }
 
 async function promptPassword(user: string): Promise<string> {
-  const password = await withTerminal((terminal) => terminal.askSecret("Password: "));
+  const password = await withTerminal((terminal) => terminal.promptSecret("Password: "));
   if (password !== undefined) return password;
   throw new CommandError(
     `The password of ${user} is missing, and there is no terminal to ask for it. Give --user ${shellWord(user)}:PASSWORD, --password or QUORATE_PASSWORD.`,

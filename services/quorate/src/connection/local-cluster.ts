@@ -1,5 +1,5 @@
 import { messageOf, splitLogin } from "@quorate/base";
-import { askBroker, type BrokerTlsSettings } from "@quorate/transport-nats";
+import { fetchBrokerInfo, type BrokerTlsSettings } from "@quorate/transport-nats";
 import { CommandError, usageError } from "../terminal/command-error";
 import { commandName } from "../terminal/command-name";
 import { brokerNameOf, localNatsUrl, NATS_PORTS } from "@quorate/member";
@@ -98,7 +98,7 @@ async function identifyCluster(brokers: readonly BrokerProbe[], flags: Connectio
 async function probeBrokers(urls: readonly string[], tls?: BrokerTlsSettings): Promise<BrokerProbe[]> {
   const probes = await Promise.all(
     urls.map((url) =>
-      askBroker(url, PROBE_TIMEOUT_MS, tls).then(
+      fetchBrokerInfo(url, PROBE_TIMEOUT_MS, tls).then(
         ({ cluster }) => [{ url, name: cluster && (brokerNameOf(cluster)?.cluster ?? cluster) }],
         (error: unknown) => (isRefused((error as Error).cause) ? [] : [{ url, name: undefined }]),
       ),
@@ -114,7 +114,7 @@ function isRefused(cause: unknown): boolean {
 /** Returns the addresses at which applications reach `servers` and the brokers that are connected to them, separated by commas. */
 export async function brokersAround(servers: readonly string[], tls?: BrokerTlsSettings): Promise<string> {
   const infos = await Promise.all(
-    servers.map((url) => askBroker(url, PROBE_TIMEOUT_MS, tls).catch(() => undefined)),
+    servers.map((url) => fetchBrokerInfo(url, PROBE_TIMEOUT_MS, tls).catch(() => undefined)),
   );
   const addresses = servers.map((url) => splitLogin(url).address.replace(/^[a-z]+:\/\//, ""));
   return [...new Set([...addresses, ...infos.flatMap((info) => info?.others ?? [])])].sort().join();

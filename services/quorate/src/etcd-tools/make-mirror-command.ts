@@ -78,7 +78,7 @@ async function destinationFlagsOf(endpoints: string, flags: MirrorFlags): Promis
   let password = flags.destPassword;
   if (flags.destUser && !flags.destUser.includes(":") && !password) {
     // The usual prompt caches the password by user name, and both clusters may have a user root. So prompt separately.
-    password = await withTerminal((terminal) => terminal.askSecret("Destination Password: "));
+    password = await withTerminal((terminal) => terminal.promptSecret("Destination Password: "));
     if (!password) throw usageError("The password for the destination is missing. Give --dest-password.");
   }
   const entries = Object.entries({

@@ -4,11 +4,11 @@ describe("SecretReader", () => {
   it("takes keys until Enter, and shows none of them", async () => {
     const shown: string[] = [];
     const reader = new SecretReader({ write: (text) => shown.push(text), interrupt: () => undefined });
-    const first = reader.askSecret("Password: ");
+    const first = reader.promptSecret("Password: ");
     reader.typed("wrong\x15secre");
     reader.typed("x\x7ft\rnext");
     expect(await first).toBe("secret");
-    const second = reader.askSecret("Again: ");
+    const second = reader.promptSecret("Again: ");
     reader.typed("\r");
     expect(await second).toBe("next");
     expect(shown.join("")).toBe("Password: \nAgain: \n");
@@ -17,7 +17,7 @@ describe("SecretReader", () => {
   it("passes on Ctrl-C", () => {
     let interruptions = 0;
     const reader = new SecretReader({ write: () => undefined, interrupt: () => (interruptions += 1) });
-    void reader.askSecret("Password: ");
+    void reader.promptSecret("Password: ");
     reader.typed("se\x03");
     expect(interruptions).toBe(1);
   });

@@ -3,7 +3,7 @@ import { ReadStream } from "node:tty";
 
 /** Reads secrets from the terminal, without echoing them. */
 export interface Terminal {
-  askSecret(prompt: string): Promise<string>;
+  promptSecret(prompt: string): Promise<string>;
 }
 
 const TERMINAL = "/dev/tty";
@@ -56,7 +56,7 @@ export class SecretReader implements Terminal {
 
   constructor(private readonly dependencies: SecretReaderDependencies) {}
 
-  askSecret(prompt: string): Promise<string> {
+  promptSecret(prompt: string): Promise<string> {
     this.dependencies.write(prompt);
     return new Promise((resolve) => {
       this.#resolvePrompt = resolve;

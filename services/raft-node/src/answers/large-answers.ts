@@ -25,7 +25,7 @@ interface LargeResponse {
   neededFrom: number;
   /** Requests for parts that are not encoded yet, or for the size. */
   waiting: { readonly index: number; readonly send: SendPart }[];
-  askedAt: number;
+  lastRequestedAt: number;
   forgetting: Timer | undefined;
 }
 
@@ -57,10 +57,10 @@ export class LargeResponses {
   }
 
   /** @param send `undefined`: the gateway only tells which parts it still needs. */
-  ask({ response: id, index, neededFrom, isSizeOnly }: ResponsePartRequest, send: SendPart | undefined): void {
+  requestPart({ response: id, index, neededFrom, isSizeOnly }: ResponsePartRequest, send: SendPart | undefined): void {
     const response = this.#responses.get(id);
     if (response === undefined) return send?.(encodeResponsePart(LOST_PART));
-    response.askedAt = this.dependencies.clock.now();
+    response.lastRequestedAt = this.dependencies.clock.now();
     if (isSizeOnly === true && send !== undefined) return this.#requestSize(id, response, send);
     const deliveredCount = Math.min(neededFrom, response.parts.length);
     for (; response.neededFrom < deliveredCount; response.neededFrom += 1) response.parts[response.neededFrom] = undefined;
@@ -93,7 +93,7 @@ export class LargeResponses {
       complete: false,
       neededFrom: 0,
       waiting: [],
-      askedAt: lastRequestedAt,
+      lastRequestedAt,
       forgetting: undefined,
     };
     this.#responses.set(id, response);
@@ -105,7 +105,7 @@ export class LargeResponses {
   #scheduleExpiry(id: bigint, response: LargeResponse, afterMs: number): void {
     const { clock } = this.dependencies;
     response.forgetting = clock.setTimer(afterMs, () => {
-      const leftMs = response.askedAt + IDLE_TIMEOUT_MS - clock.now();
+      const leftMs = response.lastRequestedAt + IDLE_TIMEOUT_MS - clock.now();
       if (leftMs > 0) this.#scheduleExpiry(id, response, leftMs);
       else this.#forget(id, response);
     });

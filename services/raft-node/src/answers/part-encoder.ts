@@ -163,7 +163,7 @@ export class PartEncoder {
     return id;
   }
 
-  ask({ id, wanted, wantsSize }: ResponsePartsMessage): void {
+  requestParts({ id, wanted, wantsSize }: ResponsePartsMessage): void {
     const response = this.#open.get(id);
     if (response === undefined) return;
     if (wanted === undefined) return this.#close(response);

@@ -52,7 +52,7 @@ interface PendingRead {
 }
 
 interface ReadJob {
-  readonly asked: PendingRead;
+  readonly pending: PendingRead;
   readonly to: ResponseContext;
   /** The last entry that the state includes. */
   readonly index: number;
@@ -124,7 +124,7 @@ export class ReadExecutor {
     this.#isPaused = true;
     for (const next of this.#queue.drain()) {
       if ("unfinished" in next) next.unfinished.run[Symbol.dispose]();
-      this.#queue.push("unfinished" in next ? next.asked : next);
+      this.#queue.push("unfinished" in next ? next.pending : next);
     }
     this.#steppedCount = 0;
   }
@@ -148,7 +148,7 @@ export class ReadExecutor {
     const isContended = length === "long" && this.#queue.size > 0 && this.#contendedTurnsLeft > 0;
     const rows = length === "steps" || isContended ? this.#stepRows : sliceRowsMax;
     const budget: RangeBudget = { bytes, rows };
-    const job = { asked: pending, to: context, index: this.dependencies.state.stateMachine.position.index };
+    const job = { pending, to: context, index: this.dependencies.state.stateMachine.position.index };
     const results: (Result | RangeResult)[] = [];
     // If the request has only a few long reads, each gets some rows. Otherwise the last one might be sent again and again without progress.
     const rowsMin =
@@ -176,7 +176,7 @@ export class ReadExecutor {
       // A single-key lookup is cheaper than a repeated request for it, so it runs even if ranges have used up the row budget.
       if (budget.rows <= 0 && command.kind === "slice" && isSingleKey(command.request)) budget.rows = 1;
       const { stateMachine } = this.dependencies.state;
-      const { reads, length, inParts } = job.asked.request;
+      const { reads, length, inParts } = job.pending.request;
       const isUnread = inParts === true && command.kind === "slice";
       const outcome = isUnread
         ? stateMachine.read({ ...command, kind: "unread" }, budget)
@@ -209,7 +209,7 @@ export class ReadExecutor {
   }
 
   #startSteppedRead(read: SteppedRead): undefined {
-    read.asked.deadline ??= this.dependencies.clock.now() + STEPPED_READ_TIMEOUT_MS;
+    read.pending.deadline ??= this.dependencies.clock.now() + STEPPED_READ_TIMEOUT_MS;
     if (this.#steppedCount < STEPPED_READS_MAX) {
       this.#steppedCount += 1;
       this.#queue.push(read);
@@ -217,7 +217,7 @@ export class ReadExecutor {
       return;
     }
     read.unfinished.run[Symbol.dispose]();
-    this.#waiting.push(read.asked);
+    this.#waiting.push(read.pending);
   }
 
   #schedule(): void {
@@ -251,7 +251,7 @@ export class ReadExecutor {
   }
 
   #step(read: SteppedRead): number {
-    const isLate = this.dependencies.clock.now() >= read.asked.deadline!;
+    const isLate = this.dependencies.clock.now() >= read.pending.deadline!;
     const result = isLate ? TOO_LATE : this.#runStep(read);
     if (result === undefined) this.#queue.push(read);
     else {
@@ -280,7 +280,7 @@ export class ReadExecutor {
     }
   }
 
-  #reportResults({ asked, index }: ReadJob, results: readonly (Result | RangeResult)[]): void {
+  #reportResults({ pending: asked, index }: ReadJob, results: readonly (Result | RangeResult)[]): void {
     const bytes = encodeReadResults(results, this.dependencies.memory?.take);
     this.dependencies.reports.tell({ kind: "read-answer", id: asked.message.id, bytes, index });
     this.dependencies.cache?.tidy();

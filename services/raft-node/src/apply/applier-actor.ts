@@ -159,7 +159,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
         return;
       case "answer-parts":
         background.requested();
-        return this.#parts.ask(message);
+        return this.#parts.requestParts(message);
       case "memory":
         return this.#bufferPool.giveBack(message.memory);
       case "feed":
@@ -170,10 +170,10 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
         return;
       case "history":
         background.requested();
-        this.#feed.ask(message);
+        this.#feed.enqueueHistoryRequest(message);
         return;
       case "maintenance":
-        this.#background.ask(message);
+        this.#background.handleQuery(message);
         return;
       case "snapshot-install":
         this.#pendingApplies = []; // the snapshot includes these entries

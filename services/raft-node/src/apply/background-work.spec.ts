@@ -77,7 +77,7 @@ class Bench {
   ask(query: MaintenanceQuery, timeoutMs = 60_000): number {
     const id = this.#nextId;
     this.#nextId += 1;
-    this.work.ask({ kind: "maintenance", id, raftTerm: TERM, query, timeoutMs });
+    this.work.handleQuery({ kind: "maintenance", id, raftTerm: TERM, query, timeoutMs });
     return id;
   }
 

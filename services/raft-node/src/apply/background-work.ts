@@ -140,7 +140,7 @@ export class BackgroundWork {
     this.#respondToWaiters();
   }
 
-  ask(message: MaintenanceMessage): void {
+  handleQuery(message: MaintenanceMessage): void {
     const { query, id, timeoutMs } = message;
     const deadline = this.dependencies.clock.now() + timeoutMs;
     switch (query.kind) {

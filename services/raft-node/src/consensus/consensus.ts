@@ -60,7 +60,7 @@ export interface ConsensusDependencies
     Pick<
       RaftActorDependencies,
       | "snapshots"
-      | "askWitness"
+      | "queryWitness"
       | "stateReplaced"
       | "repaired"
       | "logWriter"

@@ -122,7 +122,7 @@ export class PeerLink {
   }
 
   /** Asks `to` whether it has applied the removal of this member. If it has not, it ignores the message. */
-  askRemoved(to: MemberId): void {
+  queryRemoval(to: MemberId): void {
     this.#publish(to, []);
   }
 

@@ -78,7 +78,7 @@ class Bench {
         wallClock: () => 0,
         peers: { send: () => undefined },
         snapshots: { fetch: () => undefined, discard: () => undefined },
-        askWitness: () => undefined,
+        queryWitness: () => undefined,
         stateReplaced: () => undefined,
         lossNoticed: () => undefined,
         repaired: () => undefined,

@@ -45,7 +45,7 @@ export interface RaftActorDependencies {
     discard(transfer: number): void;
   };
   /** Reads or claims the witness. The response comes as the message `witness-answered`. */
-  readonly askWitness: (witnessKey: string, claim: readonly MemberId[] | undefined) => void;
+  readonly queryWitness: (witnessKey: string, claim: readonly MemberId[] | undefined) => void;
   /** Called when a snapshot has replaced the state. */
   readonly stateReplaced: (position: AppliedPosition) => void;
   /** Called when the leader knows of entries that this member's log has lost. */
@@ -377,7 +377,7 @@ export class RaftActor implements Actor<RaftMessage> {
       case "repaired":
         return this.dependencies.repaired(effect.last);
       case "ask-witness":
-        return this.dependencies.askWitness(effect.object, effect.claim);
+        return this.dependencies.queryWitness(effect.object, effect.claim);
       case "transfer-ended":
         return this.#membershipChanges.transferEnded(effect.id, effect.outcome);
       default:

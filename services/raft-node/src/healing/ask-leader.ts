@@ -43,7 +43,7 @@ export async function awaitVerdict(
   const deadline = clock.now() + withinMs;
   let lastLogged = { why: "", at: -Infinity };
   for (;;) {
-    const verdict = await askLeader(request, dependencies);
+    const verdict = await queryLeader(request, dependencies);
     if (verdict.kind !== "wait" || clock.now() >= deadline) return verdict;
     if (verdict.why !== lastLogged.why || clock.now() - lastLogged.at >= LOG_REPEAT_MS) {
       lastLogged = { why: verdict.why, at: clock.now() };
@@ -54,30 +54,30 @@ export async function awaitVerdict(
 }
 
 /** Finds the leader and sends it the request once. If no leader responds, the verdict is "wait". */
-export async function askLeader(request: HealRequest, access: PeerAccess): Promise<Verdict> {
+export async function queryLeader(request: HealRequest, access: PeerAccess): Promise<Verdict> {
   const leader = findLeader(await collectNotices(access), access.clusterIdentity);
   if (leader.kind !== "leader") return { kind: "wait", why: noLeaderText(leader) };
-  return askLeaderAt(leader.notice, request, access);
+  return queryKnownLeader(leader.notice, request, access);
 }
 
-export async function askLeaderAt(
+export async function queryKnownLeader(
   leader: Notice,
   request: HealRequest,
   access: PeerAccess,
 ): Promise<Verdict> {
-  const response = await askMember(leader.sender, request, RESPONSE_TIMEOUT_MS, access);
+  const response = await sendHealMessage(leader.sender, request, RESPONSE_TIMEOUT_MS, access);
   if (response !== undefined && (response.kind === "granted" || "why" in response)) return response;
   return { kind: "wait", why: `the leader ${leader.name} does not answer. Its build may be too old to heal` };
 }
 
 /** Asks members whether a raft-node has run before. */
-export async function askForPast(
-  { self, asked, clusterIdentity }: Extract<Question, { about: "past" }>,
+export async function queryRunHistory(
+  { self, peerIds: asked, clusterIdentity }: Extract<Question, { about: "past" }>,
   access: PeerAccess,
 ): Promise<QueryResponses["past"]> {
   const responses = await Promise.all(
     asked.map((member) =>
-      askMember(member, { kind: "survey", history: clusterIdentity, about: [] }, RESPONSE_TIMEOUT_MS, access),
+      sendHealMessage(member, { kind: "survey", history: clusterIdentity, about: [] }, RESPONSE_TIMEOUT_MS, access),
     ),
   );
   return pastOf(
@@ -102,7 +102,7 @@ export function pastOf(
  *
  * @returns Its response, or `undefined` if none comes in time.
  */
-export function askMember(
+export function sendHealMessage(
   member: bigint,
   message: HealMessage,
   timeoutMs: number,

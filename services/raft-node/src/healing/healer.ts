@@ -10,7 +10,7 @@ import { serveBootstrapSubject } from "../messages/founding-subject";
 import { ownChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { DEFAULT_LEADER_PRIORITY, Placements, type Placement } from "../sites/placements";
 import { PreferredLeader } from "../sites/preferred-leader";
-import { askMember } from "./ask-leader";
+import { sendHealMessage } from "./ask-leader";
 import {
   decodeHealMessage,
   encodeHealMessage,
@@ -302,7 +302,7 @@ export class Healer {
   ): Promise<SurveyReport | undefined> {
     if (member === this.options.memberId) return this.#buildReport([]);
     const survey = { kind: "survey", history: this.options.clusterIdentity, about } as const;
-    const response = await askMember(member, survey, withinMs, this.dependencies);
+    const response = await sendHealMessage(member, survey, withinMs, this.dependencies);
     return response?.kind === "report" && this.#isOfThisCluster(response) ? response : undefined;
   }
 

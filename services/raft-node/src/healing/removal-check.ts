@@ -1,5 +1,5 @@
 import type { MemberId } from "@quorate/raft";
-import { askLeader, type PeerAccess } from "./ask-leader";
+import { queryLeader, type PeerAccess } from "./ask-leader";
 
 /** How long a member receives nothing from a leader before it asks whether it was removed. */
 const LEADERLESS_MS = 10_000;
@@ -42,7 +42,7 @@ export class RemovalCheck {
 
   async #queryLeader(): Promise<void> {
     const { memberId: id, clusterId } = this.options;
-    const verdict = await askLeader({ kind: "check", id, clusterId }, this.dependencies);
+    const verdict = await queryLeader({ kind: "check", id, clusterId }, this.dependencies);
     if (verdict.kind !== "expired" || this.#isClosed) return;
     this.close();
     this.dependencies.retire("the leader has applied its removal");

@@ -128,7 +128,7 @@ export class HashCheck {
   ): void {
     let isCompared = false;
     const compare = (kind: HashKind, onCompared: (comparison: Comparison) => void): void => {
-      askHashes(members, kind, range, this.dependencies, timeoutMs, (hashes) => {
+      requestHashes(members, kind, range, this.dependencies, timeoutMs, (hashes) => {
         const verdict = judgeHashes(this.dependencies.view().raft.configuration.incoming, hashes);
         isCompared ||= hashes.size > 1;
         onCompared({ verdict, unchecked: members.filter((member) => !hashes.has(member)), isCompared });
@@ -167,7 +167,7 @@ export type HashKind = "hash-kv" | "hash-state";
  *
  * @param done Called once, with the hashes of exactly this range. A member without one is unchecked: it is unreachable, hasn't applied the revision yet, or has compacted further.
  */
-export function askHashes(
+export function requestHashes(
   members: readonly MemberId[],
   kind: HashKind,
   range: HashRange,

@@ -14,7 +14,7 @@ const FIRST_TTL_MS = TTL_MS + 1000;
 describe("LeaseKeeper", () => {
   it("answers a renewal only after a later round, and once its index is applied", () => {
     const bench = new Bench().lead();
-    const seen = bench.ask(keepAlive);
+    const seen = bench.query(keepAlive);
     expect(bench.confirms).toMatchObject([{ term: TERM }]);
     expect(ttlOf(seen)).toBeUndefined();
     bench.confirm(11);
@@ -28,7 +28,7 @@ describe("LeaseKeeper", () => {
     [4, 0],
   ])("renews the lease of entry 4 after a loss of writes beyond entry %i for %i s", (lossIndex, ttl) => {
     const bench = new Bench(lossIndex).lead();
-    const seen = bench.ask(keepAlive);
+    const seen = bench.query(keepAlive);
     bench.confirm();
     expect(ttlOf(seen)).toBe(ttl);
     // Its keys stay until the deadline.
@@ -38,7 +38,7 @@ describe("LeaseKeeper", () => {
 
   it("refuses a query whose user nobody has checked, if authentication is on at its read index", () => {
     const bench = new Bench().lead();
-    const seen = bench.ask({ ...keepAlive, isUnchecked: true }, keepAlive);
+    const seen = bench.query({ ...keepAlive, isUnchecked: true }, keepAlive);
     bench.confirm(11);
     bench.isAuthEnabled = true;
     bench.apply();
@@ -47,30 +47,30 @@ describe("LeaseKeeper", () => {
 
   it("refuses queries without a quorum, and all queries while another member leads", () => {
     const bench = new Bench().lead();
-    const seen = bench.ask(keepAlive);
+    const seen = bench.query(keepAlive);
     bench.fail();
     expect(ttlOf(seen)).toBe("not-confirmed");
     bench.leadership("follower", 6 as Term, false);
-    expect(ttlOf(bench.ask(keepAlive))).toBe("not-leader");
+    expect(ttlOf(bench.query(keepAlive))).toBe("not-leader");
   });
 
   it("waits for the list of leases before it answers, and adds those that are granted later", () => {
     const bench = new Bench();
     bench.leadership("leader", TERM, true);
-    const seen = bench.ask(keepAlive);
+    const seen = bench.query(keepAlive);
     bench.confirm();
     expect(ttlOf(seen)).toBeUndefined();
     bench.lessor.handle({ kind: "lease-list", term: TERM, leases: [] });
     expect(ttlOf(seen)).toBe(0);
     bench.apply({ kind: "granted", id: LEASE, ttlSeconds: 10, sequence: 11 });
-    const later = bench.ask(keepAlive);
+    const later = bench.query(keepAlive);
     bench.confirm();
     expect(ttlOf(later)).toBe(10);
   });
 
   it("confirms no renewal that took longer than an election timeout", () => {
     const bench = new Bench().lead();
-    const seen = bench.ask(keepAlive);
+    const seen = bench.query(keepAlive);
     bench.time.advance(1001);
     bench.confirm();
     expect(ttlOf(seen)).toBe("not-confirmed");
@@ -97,7 +97,7 @@ describe("LeaseKeeper", () => {
     const bench = new Bench().lead();
     bench.time.advance(60_000);
     bench.tick();
-    const seen = bench.ask(keepAlive);
+    const seen = bench.query(keepAlive);
     bench.leadership("follower", 6 as Term, false); // the round has shown that another member leads
     for (const { settled } of bench.confirms) settled(undefined);
     bench.tick();
@@ -175,7 +175,7 @@ describe("LeaseKeeper", () => {
   it("keeps a lease whose renewal came in time, although it was confirmed together with the expiry", () => {
     const bench = new Bench().lead();
     bench.time.advance(FIRST_TTL_MS - 1);
-    const seen = bench.ask(keepAlive);
+    const seen = bench.query(keepAlive);
     bench.time.advance(1);
     bench.tick();
     const [renewal, expiry] = bench.confirms;
@@ -192,7 +192,7 @@ describe("LeaseKeeper", () => {
   it("ends a lease whose renewal came too late, and answers the renewal after that", () => {
     const bench = new Bench().lead();
     bench.time.advance(FIRST_TTL_MS);
-    const seen = bench.ask(keepAlive);
+    const seen = bench.query(keepAlive);
     bench.confirm();
     expect(bench.proposed).toMatchObject([{ kind: "lease-expire" }]);
     expect(ttlOf(seen)).toBeUndefined();
@@ -209,7 +209,7 @@ describe("LeaseKeeper", () => {
       request: { term: TERM, checkpoints: [{ id: LEASE, sequence: 4, remainingSeconds }] },
     });
     expect(bench.proposed).toEqual([checkpoint(541)]);
-    const [first, second] = [bench.ask(keepAlive), bench.ask(keepAlive)];
+    const [first, second] = [bench.query(keepAlive), bench.query(keepAlive)];
     for (const { settled } of bench.confirms) settled(10 as LogIndex);
     expect(bench.proposed).toEqual([checkpoint(541), checkpoint(0)]);
     expect([ttlOf(first), ttlOf(second)]).toEqual([undefined, undefined]);
@@ -217,7 +217,7 @@ describe("LeaseKeeper", () => {
     expect(ttlOf(first)).toBeUndefined();
     bench.apply({ kind: "checkpointed", id: LEASE, sequence: 4, remainingSeconds: 0 });
     expect([ttlOf(first), ttlOf(second)]).toEqual([600, 600]);
-    const third = bench.ask(keepAlive);
+    const third = bench.query(keepAlive);
     bench.confirm();
     expect(ttlOf(third)).toBe(600);
   });
@@ -225,7 +225,7 @@ describe("LeaseKeeper", () => {
   it("returns the remaining TTL of a lease, with its keys if requested", () => {
     const bench = new Bench().lead();
     bench.time.advance(2500);
-    const seen = bench.ask(
+    const seen = bench.query(
       { kind: "time-to-live", id: LEASE, keys: true },
       { kind: "time-to-live", id: 8n as LeaseId, keys: true },
     );
@@ -256,7 +256,7 @@ describe("LeaseKeeper", () => {
     bench.time.advance(1);
     bench.tick();
     expect(bench.confirms).toEqual([]); // the old deadline would have passed
-    const seen = bench.ask(keepAlive);
+    const seen = bench.query(keepAlive);
     bench.confirm();
     expect(ttlOf(seen)).toBe(60);
   });
@@ -274,7 +274,7 @@ describe("a renewal while the applier is busy", () => {
     const bench = new Bench().lead();
     const entry = { index: 11 as LogIndex, term: TERM, type: "command", chain: 0, data } as const;
     bench.lessor.handle({ kind: "committed", entries: [entry] });
-    const seen = bench.ask(query);
+    const seen = bench.query(query);
     bench.confirm(index);
     bench.time.advance(RENEWAL_WAIT_MS);
     return { bench, seen };
@@ -284,7 +284,7 @@ describe("a renewal while the applier is busy", () => {
     const { bench, seen } = askedBehind(revoke(OTHER));
     expect(ttlOf(seen)).toBe(10);
     bench.time.advance(TTL_MS - 1000);
-    bench.ask(keepAlive);
+    bench.query(keepAlive);
     bench.confirm(11);
     bench.time.advance(TTL_MS - 1000);
     const rounds = bench.confirms.length;
@@ -315,7 +315,7 @@ describe("a renewal while the applier is busy", () => {
       data: revoke(OTHER),
     } as const;
     bench.lessor.handle({ kind: "committed", entries: [entry] });
-    const later = bench.ask(keepAlive);
+    const later = bench.query(keepAlive);
     bench.confirm(12);
     bench.time.advance(RENEWAL_WAIT_MS);
     expect(ttlOf(later)).toBe(7);

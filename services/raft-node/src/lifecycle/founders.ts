@@ -48,7 +48,7 @@ export class BootstrapPeers implements Disposable {
   }
 
   /** Asks all other initial members at once, and waits for half a second at most. */
-  async ask(): Promise<QueriedInitialMember[]> {
+  async queryAll(): Promise<QueriedInitialMember[]> {
     this.#hasPeerChanged = false;
     return Promise.all(this.options.others().map((other) => this.#queryMember(other)));
   }

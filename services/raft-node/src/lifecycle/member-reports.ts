@@ -13,15 +13,15 @@ const RESPONSE_TIMEOUT_MS = 1500;
  *
  * @param knownMembers Members to ask in any case. The first one that answers may have no data yet, and so know no others.
  */
-export async function askForReports(access: BrokerAccess, knownMembers: readonly bigint[] = []): Promise<MemberReport[]> {
+export async function queryMemberReports(access: BrokerAccess, knownMembers: readonly bigint[] = []): Promise<MemberReport[]> {
   const notice = await requestOnce(access.transport, access.subjects.leader, EMPTY_BYTES, RESPONSE_TIMEOUT_MS);
-  const first = notice && (await askForStatus(decodeLeaderNotice(notice).sender, access));
+  const first = notice && (await queryNodeStatus(decodeLeaderNotice(notice).sender, access));
   const ids = new Set([...(first?.members ?? []).map(({ id }) => id), ...knownMembers]);
-  const responses = await Promise.all([...ids].map((id) => askForStatus(id, access)));
+  const responses = await Promise.all([...ids].map((id) => queryNodeStatus(id, access)));
   return responses.filter((status) => status !== undefined);
 }
 
-export async function askForStatus(
+export async function queryNodeStatus(
   member: bigint,
   { transport, subjects }: BrokerAccess,
 ): Promise<NodeStatus | undefined> {

@@ -40,7 +40,7 @@ import { StorageLockedError } from "@quorate/storage";
 import type { Logger } from "@quorate/telemetry";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { Subjects } from "@quorate/wire";
-import { askForPast, askLeaderAt, collectNotices, type PeerAccess } from "../healing/ask-leader";
+import { queryRunHistory, queryKnownLeader, collectNotices, type PeerAccess } from "../healing/ask-leader";
 import type { Applicant } from "../healing/heal-messages";
 import { shownPeerUrls, type GivenNodeOptions } from "../options";
 import { connectToBroker } from "../startup/connect-to-broker";
@@ -50,7 +50,7 @@ import { judgeInitialBackup } from "../startup/restore/later-backups";
 import { recoverInPlace } from "./recover-in-place";
 import { BootstrapPeers } from "./founders";
 import { measureOwnData, storedVoters, readLogEnd } from "./measure-data";
-import { askForReports } from "./member-reports";
+import { queryMemberReports } from "./member-reports";
 import { nodeFlagsOf, restoresFromTarget } from "./node-flags";
 import { runLifecycle, StartRefusedError, type LifecycleHost } from "./run-lifecycle";
 import { existsSoon } from "./survey-file";
@@ -136,27 +136,27 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     return { directoryId: randomUUID(), memberId: id() | 1n, clusterId: { renamed: id(), separated: id() } };
   }
 
-  async ask(question: Question): Promise<Partial<QueryResponses>> {
+  async query(question: Question): Promise<Partial<QueryResponses>> {
     const { dataDir, autoHealLimit: perHourMax } = this.options;
     switch (question.about) {
       case "founders":
-        return { initialMembers: await (await this.#bootstrapPeersFor(question.self)).ask() };
+        return { initialMembers: await (await this.#bootstrapPeersFor(question.self)).queryAll() };
       case "notices":
         return { notices: await collectNotices(await this.#connectionFor(undefined)) };
       case "past":
-        return { past: await askForPast(question, await this.#connectionFor(undefined)) };
+        return { past: await queryRunHistory(question, await this.#connectionFor(undefined)) };
       case "admission":
       case "dryRun": {
         const { about, leader, request } = question;
         const applicant = applicantOf(this.options, request);
         // A broker that forbids the new id says so now, before the leader has admitted it.
         const access = await this.#connectionFor(request.id);
-        const verdict = await askLeaderAt(
+        const verdict = await queryKnownLeader(
           leader,
           { kind: "admit", applicant, isTrial: about === "dryRun" },
           access,
         );
-        return about === "dryRun" ? { dryRun: verdict } : { admission: { ...verdict, askedId: request.id } };
+        return about === "dryRun" ? { dryRun: verdict } : { admission: { ...verdict, requestedId: request.id } };
       }
       case "ownData":
         return { ownData: await measureOwnData(dataDir, question) };
@@ -169,7 +169,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
           room: { hindrance: hindranceOnDisk(dataDir, question.part, { perHourMax, now: Date.now() }) },
         };
       case "reports":
-        return { reports: await askForReports(await this.#connectionFor(undefined), question.known) };
+        return { reports: await queryMemberReports(await this.#connectionFor(undefined), question.known) };
       case "backups": {
         const { backupTarget: target = "", cluster } = this.flags();
         this.#backupTargetLister ??= new TargetLookout({ target, cluster }, systemClock);
@@ -227,7 +227,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
 
   async write(record: MemberRecord): Promise<void> {
     await this.store(record);
-    if (record.agreement !== undefined) void this.#bootstrapPeers?.ask(); // lets the others know at once that this initial member has agreed
+    if (record.agreement !== undefined) void this.#bootstrapPeers?.queryAll(); // lets the others know at once that this initial member has agreed
   }
 
   quarantine(part: QuarantinedPart): Promise<string | undefined> {

@@ -176,7 +176,7 @@ export class RivalClusterMonitor implements Disposable {
   async checkVoters(): Promise<void> {
     const { host, restart } = this.dependencies;
     const [initialMembers, notices] = await Promise.all([
-      this.#bootstrapPeers.ask(),
+      this.#bootstrapPeers.queryAll(),
       host.flags().hasOwnBroker ? [] : collectNotices(this.dependencies),
     ]);
     // A peer whose machine is off makes probing the brokers slow, so they are probed only if another cluster has connected.
@@ -239,7 +239,7 @@ export class RivalClusterMonitor implements Disposable {
     const [notices, brokers, initialMembers] = await Promise.all([
       pendingNotices,
       host.hearBrokers?.(this.#peerUrls(), connected),
-      shouldQueryVoters ? this.#bootstrapPeers.ask() : undefined,
+      shouldQueryVoters ? this.#bootstrapPeers.queryAll() : undefined,
     ]);
     if (this.#isDisposed) return;
     const input = this.#reviewInput({ notices, ...brokers, ...(initialMembers && { initialMembers }) });

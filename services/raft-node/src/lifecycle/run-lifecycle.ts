@@ -33,7 +33,7 @@ export interface LifecycleHost {
   /** Returns new random values, such as ids. `decide` is pure and can't generate them itself. */
   draw(): Drawn;
   /** Performs a query of `decide`. Returns an object with the response under the query's name. */
-  ask(question: Question): Promise<Partial<QueryResponses>>;
+  query(question: Question): Promise<Partial<QueryResponses>>;
   finish(work: UnfinishedWork): Promise<void>;
   connect(network: Network): Promise<void>;
   /** The record is on disk when this resolves. */
@@ -113,7 +113,7 @@ export async function runLifecycle(
     });
     switch (step.kind) {
       case "ask":
-        responses = { ...responses, ...(await host.ask(step.question)) };
+        responses = { ...responses, ...(await host.query(step.question)) };
         for (const { name } of responses.notices ?? []) seenMemberNames.add(name);
         break;
       case "write":

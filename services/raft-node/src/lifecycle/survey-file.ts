@@ -47,7 +47,7 @@ export async function respondToSurvey(nodeDir: string, survey: () => Promise<Run
  *
  * @returns `undefined` if it doesn't respond in time.
  */
-export async function askForSurvey(nodeDir: string, withinMs: number): Promise<RunningSurvey | undefined> {
+export async function requestSurvey(nodeDir: string, withinMs: number): Promise<RunningSurvey | undefined> {
   const requestPath = join(nodeDir, REQUEST_FILE);
   const responsePath = join(nodeDir, RESPONSE_FILE);
   for (const path of [requestPath, responsePath]) await rm(path, { force: true });

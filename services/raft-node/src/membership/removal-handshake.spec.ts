@@ -9,7 +9,7 @@ function build() {
   const reasons: string[] = [];
   const handshake = new RemovalHandshake(
     { memberId: id(1) },
-    { ask: (member) => asked.push(member), retire: (why) => reasons.push(why) },
+    { queryRemoval: (member) => asked.push(member), retire: (why) => reasons.push(why) },
   );
   return { handshake, asked, reasons };
 }

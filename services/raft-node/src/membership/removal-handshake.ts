@@ -18,7 +18,7 @@ export class RemovalHandshake {
     options: { readonly memberId: MemberId },
     private readonly dependencies: {
       /** Asks a member whether it has applied the removal of this one. The response arrives through `confirm`. */
-      readonly ask: (member: MemberId) => void;
+      readonly queryRemoval: (member: MemberId) => void;
       /** Called when no election needs the vote of this member any more, once at most. */
       readonly retire: (why: string) => void;
     },
@@ -44,6 +44,6 @@ export class RemovalHandshake {
 
   tick(): void {
     if (!this.#removed || this.#retired) return;
-    for (const voter of this.#voters) if (!this.#confirmedBy.has(voter)) this.dependencies.ask(voter);
+    for (const voter of this.#voters) if (!this.#confirmedBy.has(voter)) this.dependencies.queryRemoval(voter);
   }
 }

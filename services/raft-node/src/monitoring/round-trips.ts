@@ -27,7 +27,7 @@ interface Peer {
   misses: number;
   /** The last round-trip times, in milliseconds. */
   recentMs: readonly number[];
-  askedAt: number;
+  probedAt: number;
 }
 
 /** After this many failed probes in a row a member counts as unreachable. A single probe may fail because a machine is busy. */
@@ -97,8 +97,8 @@ export class RoundTrips implements Disposable {
     const { everyMs, responseTimeoutMs: timeoutMs } = this.options;
     const peer = this.#peerOf(member.toString(16));
     const probedAt = clock.now();
-    if (isPeerResponsive(peer) && probedAt - peer.askedAt < everyMs) return;
-    peer.askedAt = probedAt;
+    if (isPeerResponsive(peer) && probedAt - peer.probedAt < everyMs) return;
+    peer.probedAt = probedAt;
     // Brokers let nodes send each other maintenance requests. An empty one is refused at once, which is enough for a probe.
     transport.request(subjects.node(member, "maintenance"), new Uint8Array(0), { timeoutMs }, ({ kind }) => {
       peer.misses = kind === "answer" ? 0 : peer.misses + 1;
@@ -117,7 +117,7 @@ export class RoundTrips implements Disposable {
         failures: 0,
         misses: 0,
         recentMs: [],
-        askedAt: -Infinity,
+        probedAt: -Infinity,
       };
       this.#peers.set(id, peer);
       this.#registry?.show(

@@ -27,7 +27,7 @@ interface Transfer {
   readonly startedAt: number;
   written: number;
   next: number;
-  asked: number;
+  requested: number;
   /** The number of chunks. Infinity until the last one has arrived. */
   total: number;
   /** Chunks that arrived before a missing one. */
@@ -75,7 +75,7 @@ export class SnapshotFetcher {
       startedAt: now,
       written: 0,
       next: 0,
-      asked: 0,
+      requested: 0,
       total: Infinity,
       early: new Map(),
       bytes: 0,
@@ -124,7 +124,7 @@ export class SnapshotFetcher {
   #requestChunks(transfer: Transfer): void {
     const { windowChunks } = this.options;
     const now = this.dependencies.clock.now();
-    while (transfer.asked < Math.min(transfer.written + windowChunks, transfer.total)) {
+    while (transfer.requested < Math.min(transfer.written + windowChunks, transfer.total)) {
       const waitMs = transfer.pacer.waitMs(now);
       if (waitMs > 0) {
         transfer.timer ??= this.dependencies.clock.setTimer(waitMs, () => {
@@ -133,8 +133,8 @@ export class SnapshotFetcher {
         });
         return;
       }
-      const sequence = transfer.asked;
-      transfer.asked += 1;
+      const sequence = transfer.requested;
+      transfer.requested += 1;
       // A request counts against the rate at once. Otherwise a whole window would be requested together, and delay the sender's writes.
       transfer.pacer.count(0, now); // the time of a stall gives no credit
       transfer.pacer.count(transfer.chunkBytes, now);

@@ -13,7 +13,7 @@ export interface TimelineExchangeDependencies {
 }
 
 interface Peer {
-  askedAt: number;
+  polledAt: number;
   cursor: TimelineCursor;
   /** Whether the peer has answered the last poll. `undefined`: not known yet. */
   isResponsive?: boolean;
@@ -35,7 +35,7 @@ export class TimelineExchange {
 
   /** Sets the other members. */
   members(ids: readonly MemberId[]): void {
-    const newPeer = (): Peer => ({ askedAt: -Infinity, cursor: { incarnation: -1, change: 0, revision: 0 } });
+    const newPeer = (): Peer => ({ polledAt: -Infinity, cursor: { incarnation: -1, change: 0, revision: 0 } });
     this.#peers = new Map(ids.map((id) => [id, this.#peers.get(id) ?? newPeer()]));
   }
 
@@ -55,8 +55,8 @@ export class TimelineExchange {
   tick(pollsOften: boolean): void {
     const now = this.dependencies.clock.now();
     for (const [member, peer] of this.#peers) {
-      if (now - peer.askedAt < (pollsOften || peer.isResponsive !== true ? POLL_MS.often : POLL_MS.usual)) continue;
-      peer.askedAt = now;
+      if (now - peer.polledAt < (pollsOften || peer.isResponsive !== true ? POLL_MS.often : POLL_MS.usual)) continue;
+      peer.polledAt = now;
       this.#poll(member, peer);
     }
   }

@@ -70,7 +70,7 @@ export interface FeedServerDependencies {
 
 interface PendingHistory {
   readonly reply: string;
-  readonly askedAt: number;
+  readonly requestedAt: number;
   readonly span: Span | undefined;
   isUnconfirmed: boolean;
 }
@@ -226,12 +226,12 @@ export class FeedServer {
     const { role, term } = view().raft;
     if (role !== "leader") return { holder: undefined, published: 0 as Revision };
     const request = tryDecode(decodePublisherElectionRequest, payload);
-    return request && this.#election.ask(request, term, clock.now());
+    return request && this.#election.handleRequest(request, term, clock.now());
   }
 
   #handleHistoryRequest({ payload, reply, headers }: InboundMessage): void {
     const now = this.dependencies.clock.now();
-    for (const [id, { askedAt, span }] of this.#pendingHistories) {
+    for (const [id, { requestedAt: askedAt, span }] of this.#pendingHistories) {
       if (now - askedAt < HISTORY_TIMEOUT_MS) break;
       this.#pendingHistories.delete(id); // the applier could not answer
       span?.end();
@@ -250,7 +250,7 @@ export class FeedServer {
     }
     const id = this.#nextHistoryId;
     this.#nextHistoryId += 1;
-    const pending = { reply, askedAt: now, span: this.#historySpan(headers), isUnconfirmed: false };
+    const pending = { reply, requestedAt: now, span: this.#historySpan(headers), isUnconfirmed: false };
     this.#pendingHistories.set(id, pending);
     const { applier, raft } = this.dependencies;
     if (linearizable === undefined) return applier.tell({ kind: "history", id, request });

@@ -84,8 +84,8 @@ describe("FeedSource", () => {
     fixture.apply([fixture.entry({ kind: "auth", request })]);
     const from = { main: Number.MAX_SAFE_INTEGER as Revision, sub: 0 };
     const query = { from, bytesMax: 1, withPrevious: false } as const;
-    feed.ask({ kind: "history", id: 1, request: encodeHistoryRequest({ ...query, withUsers: true }) });
-    feed.ask({ kind: "history", id: 2, request: encodeHistoryRequest(query) });
+    feed.enqueueHistoryRequest({ kind: "history", id: 1, request: encodeHistoryRequest({ ...query, withUsers: true }) });
+    feed.enqueueHistoryRequest({ kind: "history", id: 2, request: encodeHistoryRequest(query) });
     while (feed.serveNextHistoryRequest());
     const [told, untold] = reports.map((report) => {
       if (report.kind !== "history-answer") throw new Error("no answer");
@@ -104,7 +104,7 @@ describe("FeedSource", () => {
       bytesMax: 1000,
       withPrevious: true,
     });
-    for (const id of [1, 2]) feed.ask({ kind: "history", id, request });
+    for (const id of [1, 2]) feed.enqueueHistoryRequest({ kind: "history", id, request });
     expect([feed.serveNextHistoryRequest(), reports.length]).toEqual([true, 1]);
     expect([feed.serveNextHistoryRequest(), reports.length]).toEqual([false, 2]);
     expect(feed.serveNextHistoryRequest()).toBe(false);

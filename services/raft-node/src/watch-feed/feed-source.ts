@@ -101,7 +101,7 @@ export class FeedSource {
     );
   }
 
-  ask(message: HistoryMessage): void {
+  enqueueHistoryRequest(message: HistoryMessage): void {
     this.#historyRequests.push(message);
   }
 

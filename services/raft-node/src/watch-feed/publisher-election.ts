@@ -35,7 +35,7 @@ export class PublisherElection {
    * @param term The term that this node leads.
    * @param now A monotonic time in milliseconds.
    */
-  ask(
+  handleRequest(
     { source, published, holds }: PublisherElectionRequest,
     term: Term,
     now: number,

@@ -207,7 +207,7 @@ export class NodeWitness {
     const why = `${nameOf(this.#membership, memberId)} can't use the store (${fault})`;
     for (const voter of incoming)
       if (voter !== memberId)
-        void this.#messages.ask(voter, { kind: "witness-fault", object, why }, FAULT_REPORT_MS);
+        void this.#messages.query(voter, { kind: "witness-fault", object, why }, FAULT_REPORT_MS);
   }
 
   membershipApplied(membership: Membership): void {
@@ -242,7 +242,7 @@ export class NodeWitness {
     while (this.#isInUse && this.status !== undefined && clock.now() < deadline) {
       const { leader } = status();
       if (leader === undefined) return;
-      const response = await this.#messages.ask(leader, { kind: "witness-stop", member }, electionTimeoutMs);
+      const response = await this.#messages.query(leader, { kind: "witness-stop", member }, electionTimeoutMs);
       if (response?.mayStop !== false) return;
       await pause(POLL_MS, clock);
     }

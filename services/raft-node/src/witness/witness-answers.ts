@@ -84,8 +84,8 @@ export class WitnessClient {
       if (object !== incomingObject && object !== outgoingObject) this.#observations.delete(object);
   }
 
-  /** Reads a witness object, or claims it for the voters in `half`, and gives Raft the result. This performs the effect `ask-witness`. */
-  async ask(object: string, half: readonly MemberId[] | undefined): Promise<void> {
+  /** Reads a witness object, or claims it for the voters in `half`, and gives Raft the result. This performs the effect `readOrClaim-witness`. */
+  async readOrClaim(object: string, half: readonly MemberId[] | undefined): Promise<void> {
     const { stores, raft, status, transport } = this.dependencies;
     // No client reaches a member without a broker, so its claim would only lock out the other half. Raft soon tries again.
     const isNewClaim = half !== undefined && this.seen(object)?.object?.kind !== "claimed";

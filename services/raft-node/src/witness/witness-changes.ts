@@ -29,7 +29,7 @@ export interface WitnessChangesDependencies {
   readonly status: () => RaftStatus;
   readonly membership: () => Membership;
   readonly stores: WitnessStores;
-  readonly messages: Pick<WitnessMessages, "ask">;
+  readonly messages: Pick<WitnessMessages, "query">;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Returns a random name of letters and digits that no member has used before. */
@@ -205,7 +205,7 @@ export class WitnessChanges {
       name,
       contend: async (object, halves) => {
         const question = { kind: "witness-race", object: objectAddress(address, object), halves } as const;
-        const response = await messages.ask(voter, question, WITNESS_REQUEST_MS + 1000);
+        const response = await messages.query(voter, question, WITNESS_REQUEST_MS + 1000);
         if (response?.contest !== undefined) return response.contest;
         throw new Error(
           response === undefined

@@ -58,7 +58,7 @@ export class WitnessMessages {
    *
    * @returns Its response, or `undefined` if none comes in time.
    */
-  async ask(
+  async query(
     member: MemberId,
     question: WitnessQuestion,
     withinMs: number,

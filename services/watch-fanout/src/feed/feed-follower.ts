@@ -127,7 +127,7 @@ export class FeedFollower {
 
   /** Called when the known leader does not seem to lead any more. */
   findLeader(): void {
-    this.#directory.ask();
+    this.#directory.requestNotices();
   }
 
   /** Sets whether there are watchers, and whether one needs previous key-values. The node leaves out what nobody wants. */
@@ -204,7 +204,7 @@ export class FeedFollower {
 
   #search(): void {
     this.#checkLost();
-    this.#directory.ask();
+    this.#directory.requestNotices();
     this.#scheduleRenewal(SEARCH_MS);
   }
 
@@ -296,7 +296,7 @@ export class FeedFollower {
     const { leader } = this.#directory;
     // The node may be cut off from the others. Then the leader has newer events.
     if (position.leader !== undefined || this.#leaderlessResponses < 2) return this.#tryPreferred();
-    this.#directory.ask();
+    this.#directory.requestNotices();
     if (leader !== undefined && leader !== followed) this.#changeNode(followed);
   }
 
@@ -343,7 +343,7 @@ export class FeedFollower {
 
   #changeNode(failed: MemberId): void {
     this.#failedAt.set(failed, this.dependencies.clock.now());
-    this.#directory.ask();
+    this.#directory.requestNotices();
     this.#unfollow();
     // The pause avoids a loop of requests when all nodes are gone.
     this.#missedResponses = 0;

@@ -42,7 +42,7 @@ export class NodeDirectory {
   }
 
   /** Asks every node for a new notice. */
-  ask(): void {
+  requestNotices(): void {
     this.transport.publish(this.subjects.leader, EMPTY_BYTES);
   }
 

@@ -99,7 +99,7 @@ async function untilHealed(
       if (!(error instanceof NotInTimeError)) throw error;
     }
     const isWritable = await cluster
-      .ask(intactMember, (client) => client.deleteRange({ key: Buffer.from("harness/none") }))
+      .withClient(intactMember, (client) => client.deleteRange({ key: Buffer.from("harness/none") }))
       .then(
         () => true,
         () => false,

@@ -105,7 +105,7 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
     return this.#processes.get(name)!;
   }
 
-  async askAt(name: string): Promise<NatsCaller> {
+  async connectAsAdmin(name: string): Promise<NatsCaller> {
     const { natsUrl, dataDir } = this.plan.planOf(name);
     const brokerCredentials = join(dataDir, "broker", "admin.nkey");
     const { authenticator, login } = brokerAccess({ natsUrl: [natsUrl], brokerCredentials });
@@ -124,7 +124,7 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
         const { status, text } = await new HttpCaller(this.address(name)).get("/readyz");
         if (status !== 200) throw new Error(`${name} is not ready: ${text.match(/^\[-\].*/gm)?.join("; ")}`);
       }
-      const { members, header } = await this.ask(this.members[0]!, (client) => client.memberList());
+      const { members, header } = await this.withClient(this.members[0]!, (client) => client.memberList());
       const listed = members.map(({ name, isLearner }) => `${name}${isLearner ? " (learner)" : ""}`).sort();
       if (listed.join() !== this.members.join()) throw new Error(`the members are ${listed.join()}`);
       this.#clusterId ??= String(header?.clusterId);
@@ -134,7 +134,7 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
     });
   }
 
-  async ask<Result>(name: string, call: (client: EtcdClient) => Promise<Result>): Promise<Result> {
+  async withClient<Result>(name: string, call: (client: EtcdClient) => Promise<Result>): Promise<Result> {
     const client = new EtcdClient({ address: this.address(name), deadlineMs: RESPONSE_TIMEOUT_MS });
     try {
       return await call(client);
@@ -150,10 +150,10 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
 
   /** A hash reads all of a member's state, so it also finds corruption that nothing else has touched yet. */
   async #compareHashes(): Promise<void> {
-    const revision = Number((await this.ask(this.members[0]!, (client) => client.status())).header?.revision);
+    const revision = Number((await this.withClient(this.members[0]!, (client) => client.status())).header?.revision);
     const hashes = new Set<number>();
     for (const name of this.members) {
-      const { header, hash } = await this.ask(name, (client) =>
+      const { header, hash } = await this.withClient(name, (client) =>
         client.call(etcdMethods.hashKv, { revision }, HASH_MS),
       );
       if (String(header?.clusterId) !== this.#clusterId) throw new Error(`${name} is in another cluster`);

@@ -45,7 +45,7 @@ export interface InspectionApiDependencies {
   readonly transport: Pick<Transport, "status" | "broker">;
   readonly queries: NodeQueries;
   readonly directory: MemberDirectory;
-  readonly maintenance: Pick<MaintenanceApi, "ask">;
+  readonly maintenance: Pick<MaintenanceApi, "sendQuery">;
   readonly users: Pick<AuthView, "access">;
   readonly quotas: Pick<QuotaSampler, "fullest">;
   readonly probeWatches: (done: (fault: string | undefined) => void) => void;
@@ -142,7 +142,7 @@ export class InspectionApi {
   ): void {
     const { maintenance, clock } = this.dependencies;
     const query = { kind: "usage", bytes: UsageRequest.encode(request).finish() } as const;
-    maintenance.ask(query, { timeoutMs, requireLeader: false }, (outcome) => {
+    maintenance.sendQuery(query, { timeoutMs, requireLeader: false }, (outcome) => {
       if (outcome.kind === "failed") return done(outcome.failure);
       let usageWithGrowth: Usage;
       try {
@@ -160,7 +160,7 @@ export class InspectionApi {
   async countQueues(): Promise<void> {
     const { maintenance, wallClock } = this.dependencies;
     const outcome = await new Promise<CallOutcome>((resolve) =>
-      maintenance.ask({ kind: "queues" }, { timeoutMs: QUEUE_COUNT_TIMEOUT_MS, requireLeader: false }, (response) =>
+      maintenance.sendQuery({ kind: "queues" }, { timeoutMs: QUEUE_COUNT_TIMEOUT_MS, requireLeader: false }, (response) =>
         resolve(response.kind === "ok" ? { ...response, bytes: copyOf(response.bytes) } : response),
       ),
     );

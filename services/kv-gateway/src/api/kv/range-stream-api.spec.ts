@@ -19,7 +19,7 @@ function build(keys: number, keysAtOnce = 30) {
   for (const node of nodes) node.read = store.read;
   nodes[0].leads(5);
   time.advance(1000);
-  store.asked.length = 0;
+  store.requests.length = 0;
   const open = (request: Request, room = Infinity) => {
     const chunks: etcdserverpb.RangeResponse.$Properties[] = [];
     const seen: { ended: boolean; failure: RequestFailure | undefined; room: number } = {
@@ -69,7 +69,7 @@ describe("RangeStream", () => {
       75,
       false,
     ]);
-    expect(store.asked).toEqual([
+    expect(store.requests).toEqual([
       "slice k limit=0 rev=0",
       "slice k00029+ limit=0 rev=500 stale",
       "slice k00059+ limit=0 rev=500 stale",
@@ -82,7 +82,7 @@ describe("RangeStream", () => {
     expect(sizes(chunks)).toEqual([30, 10, 0]);
     expect(chunks.at(-1)).toMatchObject({ more: true });
     expect(saturatingNumber(chunks.at(-1)!.count!)).toBe(75);
-    expect(store.asked.slice(1)).toEqual([
+    expect(store.requests.slice(1)).toEqual([
       "slice k00029+ limit=10 rev=500 stale",
       "slice count k00059+ limit=0 rev=500 stale",
     ]);
@@ -108,7 +108,7 @@ describe("RangeStream", () => {
   it("sends no requests while the client doesn't read", () => {
     const { open, store, time } = build(75);
     const { chunks, seen, stream } = open({}, 1);
-    expect([sizes(chunks), store.asked.length, seen.ended]).toEqual([[30], 1, false]);
+    expect([sizes(chunks), store.requests.length, seen.ended]).toEqual([[30], 1, false]);
     seen.room = Infinity;
     stream.drained();
     time.advance(5000);
@@ -121,20 +121,20 @@ describe("RangeStream", () => {
     stream.cancel();
     stream.drained();
     time.advance(5000);
-    expect(store.asked).toHaveLength(1);
+    expect(store.requests).toHaveLength(1);
   });
 
   it("requests a linearizable slice if the member is behind the revision of the first one", () => {
     const { open, store, nodes } = build(35);
     for (const node of nodes) {
       node.read = (read) =>
-        read.serializable && store.asked.length > 0
+        read.serializable && store.requests.length > 0
           ? { kind: "results", results: [{ ok: false, failure: { code: "future-revision", detail: "" } }] }
           : store.read(read);
     }
     const { chunks } = open({ serializable: true });
     expect(sizes(chunks)).toEqual([30, 5]);
-    expect(store.asked).toEqual(["slice k limit=0 rev=0 stale", "slice k00029+ limit=0 rev=500"]);
+    expect(store.requests).toEqual(["slice k limit=0 rev=0 stale", "slice k00029+ limit=0 rev=500"]);
   });
 
   it.each<[string, Request, RequestFailure["code"], string | undefined]>([
@@ -152,7 +152,7 @@ describe("RangeStream", () => {
     const { open, store, nodes } = build(75);
     for (const node of nodes) {
       node.read = (read) =>
-        store.asked.length > 0
+        store.requests.length > 0
           ? { kind: "results", results: [{ ok: false, failure: { code: "compacted", detail: "" } }] }
           : store.read(read);
     }

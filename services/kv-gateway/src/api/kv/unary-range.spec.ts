@@ -195,7 +195,7 @@ describe("a Range whose response comes in slices", () => {
     const unread = new SlicedStore([], 0);
     for (const node of nodes) node.read = (read) => (read.length === "steps" ? store : unread).read(read);
     expect(range({ sortOrder: etcdserverpb.RangeRequest.SortOrder.DESCEND })).toMatchObject([{ count: 10 }]);
-    expect(unread.asked).toHaveLength(1);
+    expect(unread.requests).toHaveLength(1);
   });
 
   it("takes no memory for an empty slice", () => {
@@ -211,17 +211,17 @@ describe("a Range whose response comes in slices", () => {
     time.advance(5000);
     expect(range({})).toMatchObject([{ count: 10 }]);
     // Each request is for the whole range, not for the rest at a revision.
-    expect(store.asked).toEqual(["slice k limit=0 rev=0", "slice k limit=0 rev=0"]);
+    expect(store.requests).toEqual(["slice k limit=0 rev=0", "slice k limit=0 rev=0"]);
   });
 
   it("stops and frees its memory when the caller leaves", () => {
     const { ask, range, store, nodes, time } = build(100, 10, 3000);
-    for (const node of nodes) node.read = (read) => (store.asked.length < 3 ? store.read(read) : undefined);
+    for (const node of nodes) node.read = (read) => (store.requests.length < 3 ? store.read(read) : undefined);
     ask({}, () => undefined)!.abandon();
-    const asked = store.asked.length;
+    const asked = store.requests.length;
     for (const node of nodes) node.read = store.read;
     time.advance(20_000);
-    expect(store.asked).toHaveLength(asked);
+    expect(store.requests).toHaveLength(asked);
     expect(range({})).toMatchObject([{ count: 100 }]);
   });
 });

@@ -1,7 +1,7 @@
 import { equalBytes, returnMemory, type Clock, type Timer } from "@quorate/base";
 import type { RangeRequest } from "@quorate/mvcc";
 import {
-  asksForOffers,
+  isShortOfferRequest,
   encodeRangeHead,
   encodeRangeTail,
   isLongRange,
@@ -115,7 +115,7 @@ export class UnaryRange implements Abandonable {
       serializable: request.serializable,
       long: isLongRange(request),
       needsSteps: this.#needsSteps,
-      isForOffers: asksForOffers(bytes, request),
+      isForOffers: isShortOfferRequest(bytes, request),
       // While other responses wait for memory, this slice will probably be dropped and read again. So a small one is requested.
       takesLarge: this.#reservation !== undefined || !responseBudget.hasWaiting,
     };

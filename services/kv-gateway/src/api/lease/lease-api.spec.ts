@@ -57,7 +57,7 @@ describe("LeaseApi", () => {
     );
     time.advance(10);
     expect([asked, seen]).toEqual([serializable, kind]);
-    expect(parts.nodes[0].leaseAsks).toHaveLength(kind === "ok" ? 1 : 0);
+    expect(parts.nodes[0].leaseRequests).toHaveLength(kind === "ok" ? 1 : 0);
   });
 
   it("refuses grants while the leader says that it is full", () => {
@@ -109,8 +109,8 @@ describe("LeaseApi", () => {
     first.lease = () => (++asked === 1 ? undefined : refuse("not-leader", 6, second.options.member));
     const outcome = call(parts.gateway.lease.keepAlive, keepAlive, 3000);
     expect(outcome).toMatchObject({ kind: "ok" });
-    expect(first.leaseAsks).toHaveLength(2);
-    expect(second.leaseAsks).toMatchObject([{ queries: [{ kind: "keep-alive", id: 7n }] }]);
+    expect(first.leaseRequests).toHaveLength(2);
+    expect(second.leaseRequests).toMatchObject([{ queries: [{ kind: "keep-alive", id: 7n }] }]);
   });
 
   it("gives the leader seconds to list the keys of a lease, and lets no renewal wait for that", () => {
@@ -122,7 +122,7 @@ describe("LeaseApi", () => {
       kind: "ok",
     });
     time.advance(3900);
-    expect(parts.nodes[0].leaseAsks).toHaveLength(2);
+    expect(parts.nodes[0].leaseRequests).toHaveLength(2);
   });
 
   it("sends many renewals in one message", () => {
@@ -133,7 +133,7 @@ describe("LeaseApi", () => {
     }
     time.advance(10);
     expect(outcomes).toHaveLength(20);
-    expect(parts.nodes[0].leaseAsks.map(({ queries }) => queries.length)).toEqual([20]);
+    expect(parts.nodes[0].leaseRequests.map(({ queries }) => queries.length)).toEqual([20]);
   });
 
   it("reads no more renewals from a stream until its client has read the responses", () => {

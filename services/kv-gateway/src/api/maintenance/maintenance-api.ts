@@ -151,7 +151,7 @@ export class MaintenanceApi {
       if (outcome.kind === "ok") this.newest.record(headerRevisionOf(outcome.bytes));
       done(outcome);
     };
-    return this.ask(query, context, recordRevision, this.newest.revision);
+    return this.sendQuery(query, context, recordRevision, this.newest.revision);
   }
 
   /**
@@ -159,7 +159,7 @@ export class MaintenanceApi {
    *
    * @param minRevision The member gets a moment to catch up to this revision.
    */
-  ask(query: RawMaintenanceQuery, context: CallContext, done: ResponseCallback, minRevision = 0): undefined {
+  sendQuery(query: RawMaintenanceQuery, context: CallContext, done: ResponseCallback, minRevision = 0): undefined {
     if (lacksLeader(context, this.tracker, done)) return undefined;
     const deadline = this.clock.now() + Math.min(context.timeoutMs, LONG_OPERATION_TIMEOUT_MS);
     this.#queryCandidates(this.#candidates(), { query, minRevision, deadline }, done);

@@ -5,7 +5,7 @@ import type { CallContext } from "../../call/api-method";
 import type { StreamCall } from "../../call/stream-method";
 import { grpcStatusOf } from "../../call/request-failure";
 import { DRAWN_LEASE } from "../../../testing/test-gateway";
-import { RecipeBench, type Asked } from "../../../testing/recipe-bench";
+import { RecipeBench, type TestCall } from "../../../testing/recipe-bench";
 
 const pb = v3electionpb;
 type LeaderKey = v3electionpb.LeaderKey.$Properties;
@@ -19,27 +19,27 @@ interface Observed {
 }
 
 class Bench extends RecipeBench {
-  campaign(lease: bigint, value = `v${lease}`): Asked<v3electionpb.CampaignResponse> {
+  campaign(lease: bigint, value = `v${lease}`): TestCall<v3electionpb.CampaignResponse> {
     const request = pb.CampaignRequest.encode({ name: utf8("e"), lease: wireId(lease), value: utf8(value) });
-    return this.ask(this.parts.gateway.election.campaign, request, pb.CampaignResponse);
+    return this.call(this.parts.gateway.election.campaign, request, pb.CampaignResponse);
   }
 
-  proclaim(leader: LeaderKey | null, value: string): Asked<v3electionpb.ProclaimResponse> {
+  proclaim(leader: LeaderKey | null, value: string): TestCall<v3electionpb.ProclaimResponse> {
     const request = pb.ProclaimRequest.encode({ leader, value: utf8(value) });
-    return this.ask(this.parts.gateway.election.proclaim, request, pb.ProclaimResponse);
+    return this.call(this.parts.gateway.election.proclaim, request, pb.ProclaimResponse);
   }
 
-  resign(leader: LeaderKey | null): Asked<v3electionpb.ResignResponse> {
-    return this.ask(
+  resign(leader: LeaderKey | null): TestCall<v3electionpb.ResignResponse> {
+    return this.call(
       this.parts.gateway.election.resign,
       pb.ResignRequest.encode({ leader }),
       pb.ResignResponse,
     );
   }
 
-  leader(): Asked<v3electionpb.LeaderResponse> {
+  leader(): TestCall<v3electionpb.LeaderResponse> {
     const request = pb.LeaderRequest.encode({ name: utf8("e") });
-    return this.ask(this.parts.gateway.election.leader, request, pb.LeaderResponse);
+    return this.call(this.parts.gateway.election.leader, request, pb.LeaderResponse);
   }
 
   observe(

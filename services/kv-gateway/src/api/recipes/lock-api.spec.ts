@@ -2,23 +2,23 @@ import { textOf, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb, saturatingNumber, v3lockpb, wireId } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
-import { RecipeBench, type Asked } from "../../../testing/recipe-bench";
+import { RecipeBench, type TestCall } from "../../../testing/recipe-bench";
 import { refuse } from "../../../testing/scripted-node";
 
 const { LockRequest, LockResponse, UnlockRequest, UnlockResponse } = v3lockpb;
 
 class Bench extends RecipeBench {
-  lock(lease: bigint, context: Partial<CallContext> = {}): Asked<v3lockpb.LockResponse> {
+  lock(lease: bigint, context: Partial<CallContext> = {}): TestCall<v3lockpb.LockResponse> {
     const request = LockRequest.encode({ name: utf8("m"), lease: wireId(lease) });
-    return this.ask(this.parts.gateway.lock.lock, request, LockResponse, context);
+    return this.call(this.parts.gateway.lock.lock, request, LockResponse, context);
   }
 
-  unlock(key: string): Asked<v3lockpb.UnlockResponse> {
-    return this.ask(this.parts.gateway.lock.unlock, UnlockRequest.encode({ key: utf8(key) }), UnlockResponse);
+  unlock(key: string): TestCall<v3lockpb.UnlockResponse> {
+    return this.call(this.parts.gateway.lock.unlock, UnlockRequest.encode({ key: utf8(key) }), UnlockResponse);
   }
 }
 
-function keyOf({ response, failure }: Asked<v3lockpb.LockResponse>): string | undefined {
+function keyOf({ response, failure }: TestCall<v3lockpb.LockResponse>): string | undefined {
   return response === undefined ? failure : textOf(response.key);
 }
 
@@ -221,7 +221,7 @@ describe("LockApi", () => {
     await bench.pass();
     expect(await bench.keys()).toEqual(["m/1ea5e"]);
     await bench.pass(60_000);
-    expect(bench.parts.nodes.flatMap(({ leaseAsks }) => leaseAsks)).toEqual([]);
+    expect(bench.parts.nodes.flatMap(({ leaseRequests: leaseAsks }) => leaseAsks)).toEqual([]);
   });
 
   it("forwards errors of the store without their code, as etcd does", async () => {
@@ -235,7 +235,7 @@ describe("LockApi", () => {
 
   it("refuses an invalid request, and one that requires a leader when there is none", () => {
     const bytes = { finish: () => utf8("\x0a\xff") };
-    const malformed = bench.ask(bench.parts.gateway.lock.lock, bytes, LockResponse);
+    const malformed = bench.call(bench.parts.gateway.lock.lock, bytes, LockResponse);
     expect(malformed.failure).toMatch(/^13 grpc: error unmarshalling request/);
     bench.parts.nodes[0].follows(undefined, 6);
     bench.time.advance(10);

@@ -14,7 +14,7 @@ export class ProgressRequests {
 
   constructor(
     private readonly clock: Clock,
-    private readonly askFanout: () => void,
+    private readonly requestFromFanout: () => void,
   ) {}
 
   /**
@@ -25,7 +25,7 @@ export class ProgressRequests {
   request(revision: number): void {
     if (this.#revisions.length === WAITING_MAX) this.#revisions.pop();
     this.#revisions.push(revision);
-    this.askFanout();
+    this.requestFromFanout();
   }
 
   /** Handles a progress response of the fan-out. Returns true if it is new enough to be sent to the client. */
@@ -34,7 +34,7 @@ export class ProgressRequests {
     this.#revisions = this.#revisions.filter((needed) => needed > revision);
     this.#retryTimer?.cancel();
     if (isNewEnough) this.#backOff.reset();
-    if (this.#revisions.length > 0) this.#retryTimer = this.clock.setTimer(this.#backOff.next(), this.askFanout);
+    if (this.#revisions.length > 0) this.#retryTimer = this.clock.setTimer(this.#backOff.next(), this.requestFromFanout);
     return isNewEnough;
   }
 

@@ -79,7 +79,7 @@ describe("ClientPorts", () => {
   async function responsesOf(url: string): Promise<readonly unknown[]> {
     using client = new VersionedClient("HTTP/2", url);
     using older = new VersionedClient("HTTP/1.1", url);
-    const pages = [await older.ask("GET", "/"), await client.ask("GET", "/")];
+    const pages = [await older.send("GET", "/"), await client.send("GET", "/")];
     const call = client.start("POST", "/etcdserverpb.KV/Put", { "content-type": "application/grpc" });
     call.body.end(new Uint8Array(5));
     const { headers, body } = await call.response();

@@ -64,25 +64,25 @@ describe.each([
     ["GET", "/v3/kv/range", 405, /"message":"Method Not Allowed"/],
     ["POST", "/version", 405, "Method Not Allowed\n"],
   ])("answers %s %s with %d", async (method, path, status, text) => {
-    const response = await client.ask(method, path);
+    const response = await client.send(method, path);
     expect(response).toMatchObject({ status, text: expect.stringMatching(text) as unknown });
     expect(new Date(String(response.headers["date"])).getTime()).toBeGreaterThan(0);
   });
 
   it("answers JSON, large and small, right and wrong", async () => {
-    expect(await client.ask("POST", "/v3/kv/put", put)).toMatchObject({
+    expect(await client.send("POST", "/v3/kv/put", put)).toMatchObject({
       status: 200,
       text: expect.stringContaining('"revision":"2"') as unknown,
     });
-    expect((await client.ask("POST", "/v3beta/kv/put", put, { expect: "100-continue" })).status).toBe(200);
+    expect((await client.send("POST", "/v3beta/kv/put", put, { expect: "100-continue" })).status).toBe(200);
     const large = JSON.stringify({ key: "aw==", value: "A".repeat(2_000_000) });
-    expect((await client.ask("POST", "/v3/kv/put", large)).status).toBe(200);
+    expect((await client.send("POST", "/v3/kv/put", large)).status).toBe(200);
     expect(
-      (await client.ask("POST", "/v3/kv/put", `${large.slice(0, -2)}${"A".repeat(3_000_000)}"}`)).status,
+      (await client.send("POST", "/v3/kv/put", `${large.slice(0, -2)}${"A".repeat(3_000_000)}"}`)).status,
     ).toBe(429);
-    expect((await client.ask("POST", "/v3/kv/put", "{")).status).toBe(400);
-    expect((await client.ask("POST", "/v3/nothing", "{}")).status).toBe(404);
-    expect((await client.ask("GET", "/version", "", { token: "a".repeat(50_000) })).status).toBe(200);
+    expect((await client.send("POST", "/v3/kv/put", "{")).status).toBe(400);
+    expect((await client.send("POST", "/v3/nothing", "{}")).status).toBe(404);
+    expect((await client.send("GET", "/version", "", { token: "a".repeat(50_000) })).status).toBe(200);
   });
 
   it("serves a stream in both directions, until the client breaks it off", async () => {
@@ -122,14 +122,14 @@ describe.each([
     await until(() => api.parts.gateway.proposer.pending > 0);
     request.cancel();
     const canceled = /^grpc_server_handled_total\{.*"Put",grpc_code="Canceled"\} 1$/m;
-    await until(async () => canceled.test((await client.ask("GET", "/metrics")).text));
+    await until(async () => canceled.test((await client.send("GET", "/metrics")).text));
     await api.leads(7);
   });
 
   it("passes gRPC calls to gRPC", async () => {
     const path = "/etcdserverpb.KV/Put";
     const body = framed(etcdserverpb.PutRequest.encode({ key: utf8("k") }).finish());
-    const response = await client.ask("POST", path, body, { "content-type": "application/grpc+proto" });
+    const response = await client.send("POST", path, body, { "content-type": "application/grpc+proto" });
     expect([response.status, response.headers["content-type"]]).toEqual(
       version === "HTTP/2" ? [200, "application/grpc"] : [404, "text/plain; charset=utf-8"],
     );

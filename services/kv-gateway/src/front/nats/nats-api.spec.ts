@@ -381,6 +381,6 @@ describe("NatsApi", () => {
     });
     const response = await ask("lease", "keepalive", utf8('{"ID":"7"}'), json);
     expect(JSON.parse(textOf(response.payload))).toEqual({ ID: "7", TTL: "9" });
-    expect(parts.nodes[0].leaseAsks).toMatchObject([{ queries: [{ kind: "keep-alive", id: 7n }] }]);
+    expect(parts.nodes[0].leaseRequests).toMatchObject([{ queries: [{ kind: "keep-alive", id: 7n }] }]);
   });
 });

@@ -108,7 +108,7 @@ describe("a standby that repeats its call over NATS", () => {
         bench.time.advance(REPEAT_MS - 8);
         responses.clear();
         // The stand-ins record every request.
-        for (const { proposals, backlogs, reads, leaseAsks } of nodes)
+        for (const { proposals, backlogs, reads, leaseRequests: leaseAsks } of nodes)
           for (const records of [proposals, backlogs, reads, leaseAsks]) records.length = 0;
         bench.store.fanout!.wanted.length = 0;
         if (round * REPEAT_MS > 120_000)

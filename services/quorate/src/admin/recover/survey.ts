@@ -6,7 +6,7 @@ import {
   ageText,
   mostUpToDateFirst,
   buildSurvey,
-  membersToAsk,
+  membersToQuery,
   copyFieldsFromRecord,
   type FoundData,
   type Gap,
@@ -18,7 +18,7 @@ import {
 import { decodeRetiredCopy, RETIRED_COPY, lockHolder, memberLogin } from "@quorate/member";
 import { anchorOf, dataDirectoryHandle, hasBegun, LOG_DIRECTORY } from "@quorate/member-folder";
 import { parseListenUrl, socketPathOf } from "@quorate/options";
-import { surveyFromStatus, askForSurvey } from "@quorate/raft-node";
+import { surveyFromStatus, requestSurvey } from "@quorate/raft-node";
 import { StorageFormatError, StorageFullError } from "@quorate/storage";
 import { requestOnce } from "@quorate/transport";
 import { decodeNodeStatus, type NodeStatus } from "@quorate/wire";
@@ -65,7 +65,7 @@ export async function survey(
       ? { gap: { name: member.name, memberId: member.id, why: "it doesn't answer at the brokers" } }
       : ((await queryRetiredCopy(member, directories)) ?? (await queryAtAddresses(member, flags)));
   const responses = { inUse, backups, quarantined };
-  pushAll(inUse, await Promise.all(membersToAsk(responses).map(queryMember)));
+  pushAll(inUse, await Promise.all(membersToQuery(responses).map(queryMember)));
   const joined = buildSurvey(responses, ignoresOthers);
   return { ...joined, gaps: [...joined.gaps, ...empty] };
 }
@@ -98,7 +98,7 @@ async function surveyDirectory(directory: string, flags: ConnectionFlags): Promi
   const lockHolderPid = holderOf(directory);
   const [brokerStatus] = (login && (await requestNodeStatuses(login, [memberId]).catch(() => []))) ?? [];
   if (brokerStatus !== undefined || lockHolderPid !== undefined) {
-    const memberSurvey = await askForSurvey(nodeDir, SURVEY_TIMEOUT_MS).catch(() => undefined);
+    const memberSurvey = await requestSurvey(nodeDir, SURVEY_TIMEOUT_MS).catch(() => undefined);
     // A member that is too busy, or has a full disk, answers only at its broker.
     const others =
       memberSurvey || !brokerStatus

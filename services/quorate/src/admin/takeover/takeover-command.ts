@@ -136,7 +136,7 @@ async function prepare(args: readonly string[], flags: PrepareFlags): Promise<vo
   const settings = {
     bytesPerSecond: flags.rate === undefined ? undefined : rateOf(flags.rate),
     follows: flags.follow === true,
-    asksForHash: flags.hashKv === true,
+    forcesHashCheck: flags.hashKv === true,
   };
   const { options } = withUsageErrors(() => parseMemberOptions(flagsOfEtcd(args, flags), process.env));
   setPriority(Math.min(getPriority() + NICENESS, constants.priority.PRIORITY_LOW));

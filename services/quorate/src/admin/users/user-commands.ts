@@ -155,8 +155,8 @@ async function readNewPassword(user: string, isInteractive: boolean): Promise<st
 
 async function promptPasswordTwice(user: string): Promise<string> {
   const entries = await withTerminal(async (terminal) => {
-    const first = await terminal.askSecret(`Password of ${user}: `);
-    return [first, await terminal.askSecret(`Type password of ${user} again for confirmation: `)];
+    const first = await terminal.promptSecret(`Password of ${user}: `);
+    return [first, await terminal.promptSecret(`Type password of ${user} again for confirmation: `)];
   });
   if (entries === undefined)
     throw new CommandError(
