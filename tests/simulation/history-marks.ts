@@ -1,6 +1,6 @@
 import { isOk, mayChange, type Change, type Operation } from "../consistency/checkers/history";
 import type { WatchRecord } from "../consistency/checkers/watches";
-import type { Marks } from "./marks";
+import type { ReachedStates } from "./marks";
 
 /** The recorded calls and watches of all clients. */
 export interface ObservedHistory {
@@ -13,7 +13,7 @@ export interface ObservedHistory {
 }
 
 /** Records states that are only visible in histories. Called after the histories have passed all checks. */
-export function markHistory(rareStates: Marks, history: ObservedHistory): void {
+export function recordRareStatesInHistory(rareStates: ReachedStates, history: ObservedHistory): void {
   const { operations, log, watches } = history;
   const changesAt = history.leadersSeenAt.slice(1);
   const written = new Set(log.flatMap((change) => ("value" in change ? [change.value] : [])));

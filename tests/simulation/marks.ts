@@ -56,27 +56,27 @@ const SEEDS_BY_WITNESS_RARE_STATE = {
   "both objects of a joint configuration were claimed": SOME,
 } as const;
 
-export type Mark = keyof typeof SEEDS_BY_RARE_STATE | keyof typeof SEEDS_BY_WITNESS_RARE_STATE;
+export type RareState = keyof typeof SEEDS_BY_RARE_STATE | keyof typeof SEEDS_BY_WITNESS_RARE_STATE;
 
-export const SOMETIMES = Object.keys(SEEDS_BY_RARE_STATE) as readonly Mark[];
-export const SOMETIMES_WITH_WITNESS = Object.keys(SEEDS_BY_WITNESS_RARE_STATE) as readonly Mark[];
+export const SOMETIMES = Object.keys(SEEDS_BY_RARE_STATE) as readonly RareState[];
+export const SOMETIMES_WITH_WITNESS = Object.keys(SEEDS_BY_WITNESS_RARE_STATE) as readonly RareState[];
 
 /** @returns The number of seeds of which at least one must reach the state. */
-export function seedsFor(state: Mark): number {
+export function seedsFor(state: RareState): number {
   return { ...SEEDS_BY_RARE_STATE, ...SEEDS_BY_WITNESS_RARE_STATE }[state];
 }
 
 /** The rare states that one seed has reached. */
-export class Marks {
-  readonly #reached = new Set<Mark>();
+export class ReachedStates {
+  readonly #reached = new Set<RareState>();
 
   /** Records that the seed has reached this state. */
-  sometimes(state: Mark): void {
+  sometimes(state: RareState): void {
     this.#reached.add(state);
   }
 
   /** The reached states, in the order of {@link RARE_STATES}. */
-  get reached(): readonly Mark[] {
+  get reached(): readonly RareState[] {
     return [...SOMETIMES, ...SOMETIMES_WITH_WITNESS].filter((state) => this.#reached.has(state));
   }
 }

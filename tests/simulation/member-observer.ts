@@ -1,17 +1,17 @@
 import type { ActorRef, Clock } from "@quorate/base";
-import { hasMarginMark } from "@quorate/protocol";
+import { hasQuotaMarginFlag } from "@quorate/protocol";
 import type { Entry } from "@quorate/raft";
 import type { LogFields, Logger } from "@quorate/telemetry";
 import { decodeRawCommandBatch } from "@quorate/wire";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import { listeningLogger } from "./listening-logger";
-import type { Mark, Marks } from "./marks";
+import type { RareState, ReachedStates } from "./marks";
 import type { ApplierMessage, ApplierReport } from "../../services/raft-node/src/messages/applier-messages";
 
 /** The time after which a missing chunk is requested again. */
 const CHUNK_RESPONSE_TIMEOUT_MS = 2000;
 
-const RARE_STATE_BY_LOG_MESSAGE: ReadonlyMap<string, Mark> = new Map([
+const RARE_STATE_BY_LOG_MESSAGE: ReadonlyMap<string, RareState> = new Map([
   ["a snapshot could not be fetched", "a snapshot was given up by its receiver"],
   ["repaired: the log is as complete again as it was", "repair mode was left"],
 ]);
@@ -37,7 +37,7 @@ export class MemberObserver {
   #expiring = 0;
   #isFetching = false;
 
-  constructor(private readonly dependencies: { readonly marks: Marks; readonly clock: Pick<Clock, "now"> }) {}
+  constructor(private readonly dependencies: { readonly rareStates: ReachedStates; readonly clock: Pick<Clock, "now"> }) {}
 
   /** True if NOSPACE was active for everything that was applied between the last two reports. */
   get isFull(): boolean {
@@ -51,7 +51,7 @@ export class MemberObserver {
 
   /** Observes messages to the log thread. */
   logWriter(channel: ActorRef<LogWriterMessage>): ActorRef<LogWriterMessage> {
-    const { marks: rareStates } = this.dependencies;
+    const { rareStates } = this.dependencies;
     return {
       tell: (message) => {
         if (message.kind === "read") rareStates.sometimes("entries for a follower were read from disk");
@@ -79,7 +79,7 @@ export class MemberObserver {
   }
 
   reported(report: ApplierReport): void {
-    const { marks: rareStates } = this.dependencies;
+    const { rareStates } = this.dependencies;
     if (report.kind !== "applied" && report.kind !== "snapshot-installed") return;
     const isAlarmed = report.condition.alarms.length > 0;
     if (isAlarmed !== this.#isAlarmed)
@@ -106,7 +106,7 @@ export class MemberObserver {
     if (type !== "command") return;
     const commands = decodeRawCommandBatch(data);
     // An entry that lifts the alarm for a marked request must leave the store full for all others.
-    const usesMargin = commands.some(({ bytes }) => hasMarginMark(bytes));
+    const usesMargin = commands.some(({ bytes }) => hasQuotaMarginFlag(bytes));
     for (const { kind } of commands) {
       if (kind === "lease-expire") this.#expiring += 1;
       if (kind === "alarm" && !usesMargin) this.#alarmIndexes = [...this.#alarmIndexes, index];
@@ -114,7 +114,7 @@ export class MemberObserver {
   }
 
   #onChunk(): void {
-    const { clock, marks: rareStates } = this.dependencies;
+    const { clock, rareStates } = this.dependencies;
     const now = clock.now();
     if (this.#lastChunkAt !== undefined && now - this.#lastChunkAt >= CHUNK_RESPONSE_TIMEOUT_MS)
       rareStates.sometimes("a snapshot continued after a chunk was lost");
@@ -122,7 +122,7 @@ export class MemberObserver {
   }
 
   #onLogRecord(message: string, fields: LogFields): void {
-    const { marks: rareStates } = this.dependencies;
+    const { rareStates } = this.dependencies;
     const rareState = RARE_STATE_BY_LOG_MESSAGE.get(message);
     if (rareState !== undefined) rareStates.sometimes(rareState);
     if (message === "leadership") this.#onLeadership(fields);
@@ -138,7 +138,7 @@ export class MemberObserver {
   }
 
   #onLeadership({ role, term, leader, established }: LogFields): void {
-    const { marks: rareStates } = this.dependencies;
+    const { rareStates } = this.dependencies;
     if (this.#goneLeader?.["term"] === term && this.#goneLeader?.["leader"] === leader)
       rareStates.sometimes("a leader that was given up as gone continued to lead");
     const before = this.#role;

@@ -7,7 +7,7 @@ import { foreignClusterOf } from "./faults/foreign-cluster";
 import type { Crashable } from "./faults/world";
 import { LeaseHolder } from "./lease-holder";
 import { LeaseRegranter } from "./lease-regranter";
-import type { Marks } from "./marks";
+import type { ReachedStates } from "./marks";
 import type { QuorumChecker } from "./quorum-checker";
 import { QuotaSetter } from "./quota-setter";
 import type { SeedOptions } from "./seed-options";
@@ -26,7 +26,7 @@ import { streamOf } from "./streams";
 export interface ParticipantsDependencies {
   readonly time: VirtualTime;
   readonly network: MemoryNetwork;
-  readonly marks: Marks;
+  readonly rareStates: ReachedStates;
   readonly stores: SimulatedWitness;
   readonly applied: SimulatedMemberDependencies["applied"];
   readonly voted: NonNullable<SimulatedMemberDependencies["voted"]>;
@@ -216,11 +216,11 @@ export class Participants {
       committed,
       spaceAlarm,
       quorums,
-    }: Omit<ParticipantsDependencies, "time" | "network" | "marks" | "stores" | "quorums"> & {
+    }: Omit<ParticipantsDependencies, "time" | "network" | "rareStates" | "stores" | "quorums"> & {
       readonly quorums?: QuorumChecker | undefined;
     },
   ): SimulatedMember {
-    const { time, network, marks: rareStates } = this.dependencies;
+    const { time, network, rareStates } = this.dependencies;
     return new SimulatedMember(
       { ...this.options.memberOptions(), ...options },
       {
@@ -228,7 +228,7 @@ export class Participants {
         prng: this.#stream(`member ${options.name}`),
         network,
         subjects: this.#subjects,
-        marks: rareStates,
+        rareStates,
         applied,
         voted,
         committed,
@@ -258,7 +258,7 @@ export class Participants {
   }
 
   #makeFanouts(): SimulatedFanout[] {
-    const { time, network, marks: rareStates } = this.dependencies;
+    const { time, network, rareStates } = this.dependencies;
     return this.options.fanouts.map((options, index) => {
       const name = `f${index + 1}`;
       const prng = this.#stream(name);
@@ -266,7 +266,7 @@ export class Participants {
       const home = this.seed % 2 === 0 ? this.initialMembers[index] : undefined;
       return new SimulatedFanout(
         { name, ...options },
-        { time, network, marks: rareStates, subjects: this.#subjects, prng, home },
+        { time, network, rareStates, subjects: this.#subjects, prng, home },
       );
     });
   }

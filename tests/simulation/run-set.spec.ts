@@ -33,7 +33,7 @@ const RICH: SimulationReport = {
   watchProgress: 1000,
   watchesCompacted: 1000,
   watchesResumed: 1000,
-  marks: SOMETIMES,
+  rareStates: SOMETIMES,
   virtualMs: 32_000,
   traceHash: 0,
 };
@@ -58,33 +58,33 @@ describe("a set of seeds", () => {
   it("names a state that no seed reached, if there were enough seeds for it", () => {
     const [common, rare] = ["repair mode was left", "a leader was deposed before its first commit"] as const;
     const marks = SOMETIMES.filter((state) => state !== common && state !== rare);
-    expect(setOf(399, { marks }).shortfalls).toEqual([]);
-    expect(setOf(400, { marks }).shortfalls).toEqual([`sometimes "${common}": never in 400 seeds`]);
-    expect(setOf(4000, { marks }).shortfalls).toHaveLength(2);
+    expect(setOf(399, { rareStates: marks }).shortfalls).toEqual([]);
+    expect(setOf(400, { rareStates: marks }).shortfalls).toEqual([`sometimes "${common}": never in 400 seeds`]);
+    expect(setOf(4000, { rareStates: marks }).shortfalls).toHaveLength(2);
   });
 
   it("blames new seeds for a missed state only when chance can't explain it", () => {
     const marks = SOMETIMES.filter((state) => state !== "repair mode was left");
-    expect(setOf(3999, { marks }, new RunSet("usual", "new")).shortfalls).toEqual([]);
-    expect(setOf(4000, { marks }, new RunSet("usual", "new")).shortfalls).toHaveLength(1);
+    expect(setOf(3999, { rareStates: marks }, new RunSet("usual", "new")).shortfalls).toEqual([]);
+    expect(setOf(4000, { rareStates: marks }, new RunSet("usual", "new")).shortfalls).toHaveLength(1);
   });
 
   it("has reached all only with every rare state, and with enough seeds to judge its counts", () => {
     const sets = [
       setOf(100, {}),
       setOf(99, {}),
-      setOf(100, { marks: SOMETIMES.slice(1) }),
+      setOf(100, { rareStates: SOMETIMES.slice(1) }),
       setOf(100, { diskDeaths: 0 }),
     ];
     expect(sets.map((set) => set.hasReachedAll)).toEqual([true, false, false, false]);
   });
 
   it("requires nothing of a small set", () => {
-    expect(setOf(10, { diskDeaths: 0, searched: false, marks: [] }).shortfalls).toEqual([]);
+    expect(setOf(10, { diskDeaths: 0, searched: false, rareStates: [] }).shortfalls).toEqual([]);
   });
 
   it("adds up the counts of its seeds", () => {
-    const set = setOf(3, { diskDeaths: 2, marks: ["repair mode was left"] });
+    const set = setOf(3, { diskDeaths: 2, rareStates: ["repair mode was left"] });
     expect(set.sums).toMatchObject({ searched: 3, diskDeaths: 6, 'sometimes "repair mode was left"': 3 });
     expect(set.virtualMs).toBe(96_000);
   });

@@ -1,7 +1,7 @@
 import { DRAWN_FAULTS } from "./draw-schedule";
 import { WITNESS_FAULTS } from "./draw-witness-faults";
 import { rareFaults } from "./fault-guard";
-import { seedsFor, SOME, SOMETIMES, SOMETIMES_WITH_WITNESS, type Mark } from "./marks";
+import { seedsFor, SOME, SOMETIMES, SOMETIMES_WITH_WITNESS, type RareState } from "./marks";
 import type { FaultCounts } from "./nemesis";
 import type { SimulationReport } from "./simulation-report";
 
@@ -65,7 +65,7 @@ const SEARCHED_FRACTION_MIN = 0.9;
 export class RunSet {
   readonly #sums = new Map<CheckedCounter, number>(CHECKED_COUNTERS.map((name) => [name, 0]));
   /** The number of seeds that reached each rare state. */
-  readonly #seedsByRareState = new Map<Mark, number>(SOMETIMES.map((state) => [state, 0]));
+  readonly #seedsByRareState = new Map<RareState, number>(SOMETIMES.map((state) => [state, 0]));
   readonly #faults: FaultCounts[] = [];
   #seeds = 0;
   #searched = 0;
@@ -82,7 +82,7 @@ export class RunSet {
     if (report.searched) this.#searched += 1;
     for (const name of CHECKED_COUNTERS) this.#sums.set(name, this.#sums.get(name)! + report[name]);
     this.#faults.push(report.faults);
-    for (const state of report.marks) this.#seedsByRareState.set(state, (this.#seedsByRareState.get(state) ?? 0) + 1);
+    for (const state of report.rareStates) this.#seedsByRareState.set(state, (this.#seedsByRareState.get(state) ?? 0) + 1);
   }
 
   get seeds(): number {

@@ -1,5 +1,5 @@
 import { type Prng, randomChance, randomInteger, type VirtualTime } from "@quorate/base";
-import { withMarginMark } from "@quorate/protocol";
+import { withQuotaMarginFlag } from "@quorate/protocol";
 import type { CallOutcome, WriteKind } from "../../services/kv-gateway/src/call/routed-call";
 import {
   mayChange,
@@ -87,7 +87,7 @@ export class SimulatedClient {
       else this.start();
     };
     const { method, bytes: plain } = encodeStoreRequest(request);
-    const bytes = method === "txn" && this.options.usesMargin === true ? withMarginMark(plain) : plain;
+    const bytes = method === "txn" && this.options.usesMargin === true ? withQuotaMarginFlag(plain) : plain;
     // Only requests that may write go through the log. A transaction that only reads is sent as a read.
     if (mayChange(request)) gateway.write({ kind: method as WriteKind, bytes }, reply);
     else gateway.read({ kind: method as SimulatedReadKind, bytes }, reply);

@@ -5,7 +5,7 @@ import { MemoryDisk, type LogStorage, SlottedAnchor } from "@quorate/storage";
 import { MemoryLogDisk, MemoryLogStorage } from "../../libs/storage/testing/memory-log-storage";
 import { MemorySnapshotStorage, MemoryStateDisks } from "../../libs/storage/testing/memory-snapshot-storage";
 import type { Boundary, Disk } from "./schedule";
-import { MemoryHoldMarks } from "../../services/raft-node/testing/applier-stand-ins";
+import { MemoryHoldMarkerStore } from "../../services/raft-node/testing/applier-stand-ins";
 import type { SimulatedMemberOptions } from "./simulated-member-options";
 import { CrashingAnchorDisk } from "./crashing-anchor-disk";
 
@@ -22,7 +22,7 @@ export class SimulatedDisks {
   readonly #log = new MemoryLogDisk({ syncedKept: LOSSES_MAX });
   readonly #state = new MemoryStateDisks<StateColumn>(STATE_COLUMNS);
   readonly #anchor: CrashingAnchorDisk;
-  readonly holdMarks = new MemoryHoldMarks();
+  readonly holdMarks = new MemoryHoldMarkerStore();
   /** The highest index that a process may have applied, even if the state has lost it. */
   mayHaveAppliedUpTo = 0;
   #created = false;

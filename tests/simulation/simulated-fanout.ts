@@ -7,7 +7,7 @@ import type { SourceId } from "@quorate/watch";
 import type { Subjects } from "@quorate/wire";
 import { Fanout } from "../../services/watch-fanout/src/fanout";
 import { listeningLogger } from "./listening-logger";
-import type { Marks } from "./marks";
+import type { ReachedStates } from "./marks";
 import type { SimulatedMember } from "./simulated-member";
 
 export interface SimulatedFanoutOptions {
@@ -28,7 +28,7 @@ export class SimulatedFanout {
       readonly prng: Prng;
       readonly network: Pick<MemoryNetwork, "connect" | "crash">;
       readonly subjects: Subjects;
-      readonly marks?: Marks;
+      readonly rareStates?: ReachedStates;
       /** The member that keeps history for this fan-out, as under `quorate member`. */
       readonly home?: SimulatedMember | undefined;
     },
@@ -79,7 +79,7 @@ export class SimulatedFanout {
   }
 
   #onLogMessage(message: string): void {
-    const { marks: rareStates } = this.dependencies;
+    const { rareStates } = this.dependencies;
     if (message === "the feed has a gap; going on with history")
       rareStates?.sometimes("a fan-out continued with history after a gap in its feed");
     if (message === "no node answers: streams are given up")

@@ -27,7 +27,7 @@ import { decideStart } from "../../services/raft-node/src/startup/start-up";
 import { BuildChoice } from "./build-choice";
 import { FailingState } from "./failing-state";
 import { isAtLeast } from "./log-order";
-import { Marks } from "./marks";
+import { ReachedStates } from "./marks";
 import { peersOnly } from "./peers-only";
 import { ProcessClock } from "./process-clock";
 import { ProcessEnd } from "./process-end";
@@ -64,7 +64,7 @@ export interface SimulatedMemberDependencies {
   /** Called when the other members have found that its state is wrong. */
   readonly corrupt: (member: SimulatedMember, why: string) => void;
   /** Records the rare states that it reaches. */
-  readonly marks?: Marks;
+  readonly rareStates?: ReachedStates;
 }
 
 /** The time until an operator replaces a version that is too old. */
@@ -384,7 +384,7 @@ export class SimulatedMember implements CheckedMember {
         clock: this.clock,
         subjects: this.#subjects,
         connect: () => this.#connect(),
-        marks: this.dependencies.marks ?? new Marks(),
+        rareStates: this.dependencies.rareStates ?? new ReachedStates(),
         crashPoint: this.crashPoint,
         durability: this.#durability,
         receives: quorums && ((message) => quorums.receives(this, message)),
@@ -435,7 +435,7 @@ export class SimulatedMember implements CheckedMember {
     try {
       const { clusterVersionMax } = this.#build;
       if (isUnfinished(storage.store))
-        this.dependencies.marks?.sometimes("a member started with the steps of an unfinished entry");
+        this.dependencies.rareStates?.sometimes("a member started with the steps of an unfinished entry");
       return new FailingState(
         { storage },
         { ...this.options.state, clusterVersionMax },

@@ -20,7 +20,7 @@ import type { AppliedState } from "../../services/raft-node/src/disk/applied-sta
 import { SnapshotHandler } from "../../services/raft-node/src/snapshots/snapshot-handler";
 import { FailStop } from "./fail-stop";
 import { LeaseChecker } from "./lease-checker";
-import type { Marks } from "./marks";
+import type { ReachedStates } from "./marks";
 import { MemberObserver } from "./member-observer";
 import { PausableProcess } from "./pausable-process";
 import type { ProcessClock } from "./process-clock";
@@ -51,7 +51,7 @@ export interface SimulatedProcessDependencies {
   readonly clock: ProcessClock;
   readonly subjects: Subjects;
   readonly connect: () => Transport;
-  readonly marks: Marks;
+  readonly rareStates: ReachedStates;
   readonly crashPoint: CrashPoint;
   readonly durability: DurabilityChecker;
   /** Called with each received and each published message. */
@@ -84,7 +84,7 @@ export class SimulatedProcess {
     start: SimulatedStart,
     private readonly dependencies: SimulatedProcessDependencies,
   ) {
-    const { clock, prng, crashPoint, marks: rareStates, durability } = dependencies;
+    const { clock, prng, crashPoint, rareStates, durability } = dependencies;
     this.state = start.state;
     this.#proposals = new ProposalChecker(durability.member);
     const leases = new LeaseChecker(
@@ -110,7 +110,7 @@ export class SimulatedProcess {
       },
       isEnd: dependencies.isEnd,
     });
-    const observer = new MemberObserver({ marks: rareStates, clock });
+    const observer = new MemberObserver({ rareStates, clock });
     this.#observer = observer;
     const reports = {
       tell: (report: LogWriterReport | LogWriterBegun | ApplierReport): void => {
@@ -238,7 +238,7 @@ export class SimulatedProcess {
         mayHaveAppliedUpTo,
         firstResponseId: BigInt(Math.floor(clock.now())) * 1_000_000n + 1n,
       },
-      { state, snapshots, marks, crashes: NO_CRASHES, reports, clock, background, written },
+      { state, snapshots, holdMarkers: marks, crashes: NO_CRASHES, reports, clock, background, written },
     );
     return this.#createThread(applySpeed, this.dependencies.crashPoint.crossing("apply", failStop.actor(actor)));
   }

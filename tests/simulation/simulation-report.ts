@@ -1,4 +1,4 @@
-import type { Mark } from "./marks";
+import type { RareState } from "./marks";
 import type { FaultCounts } from "./nemesis";
 
 /** The results of one seed that broke no guarantee. */
@@ -45,7 +45,7 @@ export interface SimulationReport {
   readonly watchesCompacted: number;
   readonly watchesResumed: number;
   /** The rare states that were reached. */
-  readonly marks: readonly Mark[];
+  readonly rareStates: readonly RareState[];
   /** The simulated time in milliseconds. */
   readonly virtualMs: number;
   /** A hash of all applied entries and responses. The same seed gives the same hash. */

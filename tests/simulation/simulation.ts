@@ -20,8 +20,8 @@ import { Cuts } from "./faults/cuts";
 import { SimulatedBrokers } from "./faults/simulated-brokers";
 import { halfOf } from "./faults/witness-faults";
 import { expectFresh } from "./fresh-answers";
-import { markHistory } from "./history-marks";
-import { Marks } from "./marks";
+import { recordRareStatesInHistory } from "./history-marks";
+import { ReachedStates } from "./marks";
 import { Nemesis } from "./nemesis";
 import { QuorumChecker } from "./quorum-checker";
 import { ClusterObserver } from "./cluster-observer";
@@ -62,7 +62,7 @@ export class Simulation {
   readonly #time = new VirtualTime();
   readonly #options: SeedOptions;
   readonly #prng: Prng;
-  readonly #rareStates = new Marks();
+  readonly #rareStates = new ReachedStates();
   readonly #observer: ClusterObserver;
   readonly #participants: Participants;
   readonly #nemesis: Nemesis;
@@ -104,7 +104,7 @@ export class Simulation {
     const participants = new Participants(seed, this.#options, {
       time,
       network,
-      marks: this.#rareStates,
+      rareStates: this.#rareStates,
       stores,
       applied: (member, position, events) => {
         this.#observer.applied(member, position, events);
@@ -134,7 +134,7 @@ export class Simulation {
       network,
       brokers: new SimulatedBrokers(participants.names, { time, network, cuts }),
       cuts,
-      marks: this.#rareStates,
+      rareStates: this.#rareStates,
       members: participants.members,
       configuration: () => this.#witness.configuration,
       stores,
@@ -301,7 +301,7 @@ export class Simulation {
     const records = watchClients.flatMap((client) => client.records);
     checkWatches(records, log, compactRevision);
     const watchesResumed = watchClients.reduce((sum, { resumed }) => sum + resumed, 0);
-    markHistory(this.#rareStates, { operations, log, watches: records, watchesResumed, leadersSeenAt });
+    recordRareStatesInHistory(this.#rareStates, { operations, log, watches: records, watchesResumed, leadersSeenAt });
     return { ...this.#report(operations, leaseCounts, records), searched, listElements: elements, watchesResumed };
   }
 
@@ -345,7 +345,7 @@ export class Simulation {
       watchEvents: records.reduce((sum, { events }) => sum + events.length, 0),
       watchProgress: records.reduce((sum, { progress }) => sum + progress.length, 0),
       watchesCompacted: records.filter(({ compactRevision }) => compactRevision !== undefined).length,
-      marks: this.#rareStates.reached,
+      rareStates: this.#rareStates.reached,
       virtualMs: this.#time.now(),
       traceHash: this.#observer.traceHash,
     };

@@ -1,6 +1,6 @@
 import type { Configuration, MemberId } from "@quorate/raft";
 import { HistoryViolation } from "../consistency/checkers/violation";
-import type { Marks } from "./marks";
+import type { ReachedStates } from "./marks";
 import type { SimulatedMember } from "./simulated-member";
 import type { SimulatedWitness } from "./simulated-witness";
 
@@ -21,7 +21,7 @@ export class WitnessChecker {
   constructor(
     initialMembers: Configuration,
     private readonly stores: SimulatedWitness,
-    private readonly marks: Marks,
+    private readonly rareStates: ReachedStates,
   ) {
     this.#configuration = initialMembers;
   }
@@ -64,10 +64,10 @@ export class WitnessChecker {
   check(members: readonly SimulatedMember[]): void {
     const sets = toVoterSets(this.#configuration);
     const claimed = sets.filter((set) => this.#isClaimed(set));
-    if (claimed.length > 0) this.marks.sometimes("a half claimed the witness");
-    if (claimed.length > 1) this.marks.sometimes("both objects of a joint configuration were claimed");
+    if (claimed.length > 0) this.rareStates.sometimes("a half claimed the witness");
+    if (claimed.length > 1) this.rareStates.sometimes("both objects of a joint configuration were claimed");
     if (claimed.length > 0 && members.some(({ isRepairing }) => isRepairing))
-      this.marks.sometimes("the witness was claimed while a member was in repair");
+      this.rareStates.sometimes("the witness was claimed while a member was in repair");
     const { incoming } = this.#configuration;
     const behind = members.find(
       (member) => incoming.includes(member.id) && member.counts.losses === 0 && !this.#startsWithChange(member),

@@ -1,7 +1,7 @@
 /** Finds the backups that hold the users, roles and quotas of a restore point. That data is not versioned: each backup has only the state at its own end. If the backups before and after the point agree, the point had that state too. */
 import { maxOf } from "@quorate/base";
 import { chainToEnd, endsOf, type BackupChain } from "./chain";
-import type { Manifest, RevisionMark } from "./manifest";
+import type { Manifest, RevisionTimestamp } from "./manifest";
 import { TIME_PRECISION_MS } from "./restore-doubts";
 import type { RestorePlan, RestoreWish } from "./restore-plan";
 
@@ -52,7 +52,7 @@ export function accessSidesOf(
 }
 
 /** Returns the last log index of the last backup or segment that saw this revision by this time. Normally that is the first one with the revision. After a clock was set back, the time may mean a later moment, with other users. */
-function lastIndexThatSaw(backups: readonly Manifest[], { revision, time }: RevisionMark): number {
+function lastIndexThatSaw(backups: readonly Manifest[], { revision, time }: RevisionTimestamp): number {
   const indexes = backups.map(({ marks, appliedIndex }) => {
     const position = marks.findLastIndex((mark) => mark.revision === revision && mark.time <= time);
     return position < 0 ? 0 : (marks.slice(position).find(({ index }) => index !== undefined)?.index ?? appliedIndex);

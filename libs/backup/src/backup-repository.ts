@@ -29,7 +29,7 @@ import {
   type BackupHead,
   type BackupRecord,
   type Manifest,
-  type WantsMarks,
+  type WantsTimestamps,
 } from "./manifest";
 import { decodeLineageBlob } from "./migrations/lineage-blob";
 import { SegmentDirectories } from "./piece-folders";
@@ -193,7 +193,7 @@ export class BackupRepository {
    * @param wantsTimestamps Chooses the manifests that keep all their timestamps. Those of a month of continuous backup take hundreds of MiB. By default all are kept.
    * @throws {BlobStoreError}
    */
-  async list(wantsTimestamps: WantsMarks = () => true): Promise<
+  async list(wantsTimestamps: WantsTimestamps = () => true): Promise<
     RepositoryContents & {
       readonly histories: readonly History<Manifest>[];
       readonly covered: readonly Manifest[];
@@ -221,7 +221,7 @@ export class BackupRepository {
    * @throws {BlobStoreError}
    */
   async loadAll(
-    wantsTimestamps: WantsMarks,
+    wantsTimestamps: WantsTimestamps,
     isKnown: (id: string, listed: ListedBackup) => boolean = () => false,
   ): Promise<RepositoryContents & { readonly listing: ReadonlyMap<string, ListedBackup> }> {
     const loaded = new Array<LoadResult>();
@@ -380,7 +380,7 @@ export class BackupRepository {
     return swept;
   }
 
-  async #load(listed: ListedBackup, wantsTimestamps: WantsMarks): Promise<LoadResult> {
+  async #load(listed: ListedBackup, wantsTimestamps: WantsTimestamps): Promise<LoadResult> {
     const { id, path, refusal } = listed;
     if (refusal) return { problem: { id, error: new BackupUnreadableError(id, refusal.why, refusal) } };
     let manifest: Manifest | undefined;
@@ -458,7 +458,7 @@ export class BackupRepository {
     return Buffer.concat(chunks);
   }
 
-  async #readManifest(backup: BackupRef, wantsTimestamps?: WantsMarks): Promise<Manifest> {
+  async #readManifest(backup: BackupRef, wantsTimestamps?: WantsTimestamps): Promise<Manifest> {
     const { id, path = id } = backup;
     const manifest = decodeManifest(id, await this.#readSmallBlob(backup, "manifest"), this.key, wantsTimestamps);
     if (manifest.cluster !== this.options.cluster)

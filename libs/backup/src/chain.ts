@@ -1,5 +1,5 @@
 import { NoSuchBackupError } from "./errors";
-import { partsOfId, type BackupRecord, type Manifest, type RevisionMark } from "./manifest";
+import { partsOfId, type BackupRecord, type Manifest, type RevisionTimestamp } from "./manifest";
 import {
   chainInStream,
   endOf,
@@ -41,7 +41,7 @@ export interface RestorePoint extends BackupChain {
    * For a target time: the next known revision after it. The revisions between the two may have been written before or after that
    * time. `undefined`: no backup covers the time.
    */
-  readonly next: RevisionMark | undefined;
+  readonly next: RevisionTimestamp | undefined;
   /** For a target time: `revision` was read from a member without a leader, so the cluster may have had a later one at `time`. */
   readonly isLeaderless?: boolean | undefined;
 }

@@ -24,7 +24,7 @@ import {
 import { byAge } from "./backup-order";
 import type { Branch, ForkPoint } from "./lineage";
 import type { BackupRecord } from "./manifest";
-import { firstOriginIn, guessFork, oldestMarks, timesWithoutBranch } from "./migrations/history-guesses";
+import { firstOriginIn, guessFork, oldestNoncesByCluster, timesWithoutBranch } from "./migrations/history-guesses";
 
 export interface History<B extends BackupRecord> {
   /** The id shown to users and given in flags: the cluster id, then the lineage's `mark` (a nonce) and the number of rollbacks, if any. */
@@ -131,7 +131,7 @@ function historyKeyResolver(sorted: readonly BackupRecord[], running?: RunningCl
   const chains = new Map<string, string>();
   const noncesByChain = new Map<string, number>();
   const branches = new Map<string, Branch>();
-  const oldestNonces = oldestMarks(sorted, running?.lineage);
+  const oldestNonces = oldestNoncesByCluster(sorted, running?.lineage);
   for (const { id, stream, parent, lineage, branch } of sorted) {
     const chain = stream?.id ?? (parent === undefined ? id : (chains.get(parent.id) ?? parent.id));
     chains.set(id, chain);

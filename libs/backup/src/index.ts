@@ -43,7 +43,7 @@ export {
   type BackupKind,
   type BackupRecord,
   type Manifest,
-  type RevisionMark,
+  type RevisionTimestamp,
   type StreamPosition,
 } from "./manifest";
 export { planMerge } from "./merge-plan";

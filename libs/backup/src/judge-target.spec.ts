@@ -6,7 +6,7 @@ import { accessSidesOf } from "./access-point";
 import type { BackupChain } from "./chain";
 import { judgeTarget } from "./judge-target";
 import type { Manifest } from "./manifest";
-import { COARSE_MARKS_MAX } from "./packed-marks";
+import { COARSE_TIMESTAMPS_MAX } from "./packed-marks";
 import { mergeBackups } from "./pieces";
 import { planRestore, PointUnavailableError, type RestorePlan, type RestoreWish } from "./restore-plan";
 import { isInStream } from "./stream";
@@ -104,7 +104,7 @@ describe("judgeTarget", () => {
     const { id, revision, createdAt } = pieces[25]!;
     for (const target of ["newest", { backup: id }, { revision }, { time: createdAt }] as const) {
       const { contents } = await judgeTarget(repository, { target });
-      const whole = contents.manifests.filter(({ marks }) => marks.length > COARSE_MARKS_MAX);
+      const whole = contents.manifests.filter(({ marks }) => marks.length > COARSE_TIMESTAMPS_MAX);
       expect(whole.length).toBeLessThanOrEqual(2);
     }
   });

@@ -3,8 +3,8 @@ import type { BackupRepository, RepositoryProblem } from "./backup-repository";
 import { BackupCorruptError, BackupUnreadableError } from "./errors";
 import { inParallel } from "./in-parallel";
 import type { Manifest } from "./manifest";
-import { needsMarks } from "./needed-marks";
-import { COARSE_MARKS_MAX } from "./packed-marks";
+import { needsTimestamps } from "./needed-marks";
+import { COARSE_TIMESTAMPS_MAX } from "./packed-marks";
 import type { RememberedBackup } from "./restore-doubts";
 import { planRestore, PointUnavailableError, type RestorePlan, type RestoreWish } from "./restore-plan";
 
@@ -38,7 +38,7 @@ export async function judgeTarget(
   for (;;) {
     const idsWithCoarseTimestamps = new Set<string>();
     const listed = await repository.list(({ id }, count) => {
-      if (count > COARSE_MARKS_MAX && !idsNeedingTimestamps.has(id)) idsWithCoarseTimestamps.add(id);
+      if (count > COARSE_TIMESTAMPS_MAX && !idsNeedingTimestamps.has(id)) idsWithCoarseTimestamps.add(id);
       return !idsWithCoarseTimestamps.has(id);
     });
     const unfinished = listed.unfinished.filter((id) => unfinishedBefore?.includes(id) ?? true);
@@ -103,7 +103,7 @@ async function planWithTimestamps(
     let plans: readonly RestorePlan[] = [];
     if (planOrError instanceof PointUnavailableError) plans = planOrError.offers;
     else if (!(planOrError instanceof Error)) plans = [planOrError];
-    const added = await loadMissing(contents.manifests.filter(needsMarks(request, contents, plans)));
+    const added = await loadMissing(contents.manifests.filter(needsTimestamps(request, contents, plans)));
     if (added !== "added") return added === "none" ? planOrError : undefined;
   }
 }

@@ -4,7 +4,7 @@ import type { BackupKey } from "./backup-key";
 import { BackupCorruptError, BackupFormatError, BackupKeyError } from "./errors";
 import { HISTORY_FIELDS, type BackupLineage } from "./lineage";
 import { upgradeManifest, type HistoryLabel } from "./migrations/upgrade-manifest";
-import { coarseMarks, PACKED_MARK_LENGTH, packMarks, unpackMarks, type RevisionMark } from "./packed-marks";
+import { coarseTimestamps, NUMBERS_PER_TIMESTAMP, packTimestamps, unpackTimestamps, type RevisionTimestamp } from "./packed-marks";
 import { isSealed, sealed } from "./seal";
 
 export type BackupKind = "full" | "incremental";
@@ -57,10 +57,10 @@ export interface BackupEnd extends Pick<BackupLineage, "endDigest" | "keyCount">
   readonly hashKv:
     { readonly hash: number; readonly revision: number; readonly compactRevision: number } | undefined;
   /** Timestamps that say which revision was the newest at certain times, oldest first. A restore to a time needs them. */
-  readonly marks: readonly RevisionMark[];
+  readonly marks: readonly RevisionTimestamp[];
 }
 
-export type { RevisionMark };
+export type { RevisionTimestamp };
 
 /** The description of a backup, stored beside its data. A backup without a manifest doesn't exist. */
 export interface Manifest extends BackupHead, BackupEnd {
@@ -74,7 +74,7 @@ export interface Manifest extends BackupHead, BackupEnd {
 }
 
 /** Decides whether a manifest gets all of its `count` timestamps. The manifest that it receives has only the {@link coarseTimestamps}. */
-export type WantsMarks = (manifest: Manifest, count: number) => boolean;
+export type WantsTimestamps = (manifest: Manifest, count: number) => boolean;
 
 /** The part of a manifest that an agent keeps in memory for all backups. The many timestamps stay in the store. */
 export type BackupRecord = Omit<Manifest, "marks" | "members">;
@@ -83,7 +83,7 @@ export const CLUSTER_NAME = /^[A-Za-z0-9_-]{1,64}$/;
 /** The size limit of a manifest: far more than a day's timestamps need, at one per second. */
 export const MANIFEST_BYTES_MAX = 8 * 1024 * 1024;
 const MEMBERS_MAX = 1000;
-export const MARKS_MAX = 100_000;
+export const TIMESTAMPS_MAX = 100_000;
 
 const id = z.string().regex(/^\d{8}t\d{6}z-\d{1,16}-(full|incr)-[0-9a-f]{8}$/);
 const hex = z.string().regex(/^[0-9a-f]{1,16}$/);
@@ -121,7 +121,7 @@ const schema = z.strictObject({
   marks: z.custom<number[]>(
     (deltas) =>
       Array.isArray(deltas) &&
-      deltas.length <= PACKED_MARK_LENGTH * MARKS_MAX &&
+      deltas.length <= NUMBERS_PER_TIMESTAMP * TIMESTAMPS_MAX &&
       deltas.every(Number.isSafeInteger),
   ),
   data: z.strictObject({ bytes: count, sha256 }),
@@ -161,7 +161,7 @@ export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): 
   const { label: _label, path: _path, lineage, marks, ...rest } = manifest;
   const { mark, ancestors, outlived, origin } = lineage ?? {};
   const body = JSON.stringify(
-    { ...rest, lineage: lineage && { mark, ancestors, outlived, origin }, marks: packMarks(marks) },
+    { ...rest, lineage: lineage && { mark, ancestors, outlived, origin }, marks: packTimestamps(marks) },
     (_, value: unknown) => (typeof value === "bigint" ? hexId(value) : value),
   );
   return sealed(body, key);
@@ -178,7 +178,7 @@ export function decodeManifest(
   name: string,
   bytes: Uint8Array,
   key: BackupKey | undefined,
-  wantsTimestamps: WantsMarks = () => true,
+  wantsTimestamps: WantsTimestamps = () => true,
 ): Manifest {
   const text = Buffer.from(bytes).toString("utf8");
   const newlineIndex = text.indexOf("\n");
@@ -192,8 +192,8 @@ export function decodeManifest(
   if (canAuthenticate && !isSealed(body, text.slice(newlineIndex + 1, -1), keyOf(manifest, key)))
     throw new BackupCorruptError(name, "its manifest was changed");
   if (manifest.id !== name) throw new BackupCorruptError(name, `its manifest is that of ${manifest.id}`);
-  return wantsTimestamps(manifest, steps.length / PACKED_MARK_LENGTH)
-    ? { ...manifest, marks: unpackMarks(steps) }
+  return wantsTimestamps(manifest, steps.length / NUMBERS_PER_TIMESTAMP)
+    ? { ...manifest, marks: unpackTimestamps(steps) }
     : manifest;
 }
 
@@ -245,7 +245,7 @@ function parse(name: string, body: string): Manifest & { readonly steps: readonl
   return {
     ...rest,
     steps: rest.marks,
-    marks: coarseMarks(rest.marks),
+    marks: coarseTimestamps(rest.marks),
     ...(label && { label }),
     ...(lineage && { lineage: { ...lineage, clusterId: parseHexId(clusterId) } }),
     parent,

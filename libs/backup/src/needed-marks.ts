@@ -13,7 +13,7 @@ const NEAR_MS = SEGMENT_MATCH_MS + 1000;
  *
  * @param plans The plans chosen or offered with the timestamps loaded so far. Call this again after each new plan.
  */
-export function needsMarks(
+export function needsTimestamps(
   { target, revisionAtTime }: RestoreWish,
   contents: TargetContents<Manifest>,
   plans: readonly RestorePlan[],

@@ -6,11 +6,11 @@ import { BackupCorruptError, BackupRemovedError } from "./errors";
 import { inParallel } from "./in-parallel";
 import {
   backupId,
-  MARKS_MAX,
+  TIMESTAMPS_MAX,
   type BackupKind,
   type BackupRecord,
   type Manifest,
-  type RevisionMark,
+  type RevisionTimestamp,
 } from "./manifest";
 import { isMergedAgain } from "./merge-plan";
 import { Prefetcher } from "./prefetcher";
@@ -61,14 +61,14 @@ export async function mergeBackups(
   return await repository.write({ ...merged, ...storageOptions }, filterChunks(concatenateSegments(repository, parts)), () => merged);
 }
 
-function mergeTimestamps(manifests: readonly Manifest[]): RevisionMark[] {
+function mergeTimestamps(manifests: readonly Manifest[]): RevisionTimestamp[] {
   let timestamps = manifests.flatMap((manifest, position) => {
     const reached = manifests[position - 1]?.appliedIndex ?? 0;
     const own = manifest.stream?.pieces === 1 ? [...manifest.marks, endOf(manifest)] : manifest.marks;
     return own.filter(({ index = Infinity }) => index > reached);
   });
   // Too many timestamps occur only after the target was unreachable for days. They are then thinned out.
-  while (timestamps.length > MARKS_MAX)
+  while (timestamps.length > TIMESTAMPS_MAX)
     timestamps = timestamps.filter(({ index }, position) => index !== undefined || position % 2 === 1);
   return timestamps;
 }

@@ -3,12 +3,12 @@
  *
  * A continuous backup writes a small segment each second, and later merges the segments. It also makes full backups without stopping. So an incremental backup can't name its parent: the parent will be merged, and a better one may be finished minutes later. Instead, all backups of one unbroken history share a stream id, and each incremental one says which log entries it covers. Any full backup and any incremental ones that leave no gap after it make a chain. They may overlap, because a restore skips what it already has.
  */
-import { backupId, type BackupRecord, type Manifest, type RevisionMark, type StreamPosition } from "./manifest";
+import { backupId, type BackupRecord, type Manifest, type RevisionTimestamp, type StreamPosition } from "./manifest";
 
 export type InStream<B extends BackupRecord> = B & { readonly stream: StreamPosition };
 
 /** The end of a segment: a state that a restore can reach, including its users and leases. */
-export type SegmentEnd = Required<RevisionMark>;
+export type SegmentEnd = Required<RevisionTimestamp>;
 
 /** A restorable backup and the one before it in its chain. */
 export interface BackupLink<B extends BackupRecord> {

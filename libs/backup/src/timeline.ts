@@ -1,7 +1,7 @@
-import type { Manifest, RevisionMark } from "./manifest";
+import type { Manifest, RevisionTimestamp } from "./manifest";
 
 /** With `isLeaderless` the revision has existed at that time, but may not have been the newest. */
-type TimelinePoint = RevisionMark & Pick<Manifest, "isLeaderless">;
+type TimelinePoint = RevisionTimestamp & Pick<Manifest, "isLeaderless">;
 
 /** Maps between times and revisions of a cluster, using the timestamps in its backups. */
 export class Timeline {
@@ -20,7 +20,7 @@ export class Timeline {
   }
 
   /** Returns the last point at or before `time`, and the next one after it. `undefined` if there is none before. */
-  at(time: number): (Omit<TimelinePoint, "index"> & { readonly next: RevisionMark | undefined }) | undefined {
+  at(time: number): (Omit<TimelinePoint, "index"> & { readonly next: RevisionTimestamp | undefined }) | undefined {
     const position = this.#points.findLastIndex((point) => point.time <= time);
     const current = this.#points[position];
     if (current === undefined) return undefined;

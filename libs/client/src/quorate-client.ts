@@ -11,8 +11,8 @@ import {
   serviceHeaders,
   tryDecode,
   wireId,
-  withMarginMark,
-  withOfferMark,
+  withQuotaMarginFlag,
+  withOfferRequest,
   type BatchCall,
 } from "@quorate/protocol";
 import { ClusterAuth, type SendAuth } from "./admin/cluster-auth";
@@ -445,7 +445,7 @@ export class QuorateClient implements AsyncDisposable {
     const request = rangeRequest(range, options);
     const encoded = etcdserverpb.RangeRequest.encode(this.#keys.request(request)).finish();
     const offer = (options as OfferOptions)[OFFER];
-    const bytes = offer === undefined ? encoded : withOfferMark(encoded, offer);
+    const bytes = offer === undefined ? encoded : withOfferRequest(encoded, offer);
     const { limit = 0, countOnly = false, order, sortBy = "key" } = options;
     const sortOrder = order === "descending" ? "descend" : "none";
     const { rangeEnd } = request;
@@ -1087,7 +1087,7 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   #withMarginFlag(request: Uint8Array): Uint8Array {
-    return this.#marginOf === undefined ? request : withMarginMark(request);
+    return this.#marginOf === undefined ? request : withQuotaMarginFlag(request);
   }
 
   #newSharedParts(): SharedParts {

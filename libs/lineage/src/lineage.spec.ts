@@ -1,11 +1,11 @@
-import { awaitedRecovery, lineageMarkOf, lossIndexOf, type Ancestor, type Lineage } from "./lineage";
+import { awaitedRecovery, deriveLineageMark, lossIndexOf, type Ancestor, type Lineage } from "./lineage";
 
 const FORK = { term: 2, index: 10, revision: 6 };
 const REPLACED: Ancestor = { clusterId: 8n, mark: 5, fork: FORK, replacedAt: 5000 };
 const AFTER_FAILOVER: Lineage = { clusterId: 0x19n, ancestors: [{ ...REPLACED, isFailover: true }] };
 
 it("a mark depends on the directories, and not on their order", () => {
-  const markOf = (...ids: string[]) => lineageMarkOf(new Map(ids.map((id, at) => [BigInt(at), id])));
+  const markOf = (...ids: string[]) => deriveLineageMark(new Map(ids.map((id, at) => [BigInt(at), id])));
   expect(markOf("a", "b")).toBe(markOf("b", "a"));
   expect(markOf("a", "b")).not.toBe(markOf("a", "c"));
 });

@@ -149,7 +149,7 @@ export function lossIndexOf({ restoredIndex, ancestors: [source] }: Omit<Lineage
 }
 
 /** Derives a cluster's mark from its initial members' random directory ids, by FNV-1a. So all initial members get the same mark without a vote. */
-export function lineageMarkOf(directories: ReadonlyMap<bigint, string>): number {
+export function deriveLineageMark(directories: ReadonlyMap<bigint, string>): number {
   let hash = 0x811c9dc5;
   for (const character of [...directories.values()].sort().join())
     hash = Math.imul(hash ^ character.charCodeAt(0), 0x01000193);

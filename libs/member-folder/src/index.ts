@@ -35,9 +35,9 @@ export {
   type CorruptPart,
   explainFence,
   FENCE_FILE,
-  type FenceMark,
+  type FenceMarker,
   fenceOf,
-  markOf,
+  parseFenceMarker,
   putFence,
 } from "./node/fence-mark";
 export { BOOT_FILE, recoverMember, RecoveryRefusedError } from "./node/recover-member";

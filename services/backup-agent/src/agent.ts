@@ -22,7 +22,7 @@ import { DueRuns, type DueRunsOptions } from "./actors/due-runs";
 import { HistoryTracker } from "./actors/history-tracker";
 import { OldBackups } from "./actors/old-backups";
 import { SegmentMerger } from "./actors/piece-merger";
-import { RevisionMarks } from "./actors/revision-marks";
+import { RevisionTimestamps } from "./actors/revision-marks";
 import { TargetGuard } from "./actors/target-guard";
 import { TargetWatch } from "./actors/target-watch";
 import { Verification, type VerificationDependencies } from "./actors/verification";
@@ -99,7 +99,7 @@ export class BackupAgent {
   readonly #due: DueRuns;
   readonly #server: AgentServer;
   readonly #source: MemberSource;
-  readonly #timestamps = new RevisionMarks();
+  readonly #timestamps = new RevisionTimestamps();
   readonly #clockJumps: ClockJumpDetector;
   readonly #self: AgentStatus["active"];
   readonly #startedAt: number;
@@ -145,7 +145,7 @@ export class BackupAgent {
       guard,
       source: this.#source,
       health: this.#health,
-      marks: this.#timestamps,
+      timestamps: this.#timestamps,
       metrics: () => this.#metrics,
       drawName: () => drawHex(4),
     };
@@ -162,7 +162,7 @@ export class BackupAgent {
     this.#evidence = evidence;
     const writer = new BackupWriter(cluster, {
       ...shared,
-      marksUpTo: (revision) => this.#timestamps.upTo(revision),
+      timestampsUpTo: (revision) => this.#timestamps.upTo(revision),
     });
     const continuous =
       options.isContinuous === true

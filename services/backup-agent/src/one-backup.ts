@@ -64,7 +64,7 @@ export async function makeBackup(
     ...shared,
     wall: systemWallClock,
     drawName: randomIdSuffix,
-    marksUpTo: () => [],
+    timestampsUpTo: () => [],
   });
   const run = new BackupRun(
     { targetAddress: target, key, isUnencrypted },

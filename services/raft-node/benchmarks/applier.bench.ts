@@ -11,7 +11,7 @@ import { ApplierActor } from "../src/apply/applier-actor";
 import { NO_CRASHES } from "../testing/applier-stand-ins";
 import { BackgroundPace } from "../src/disk/background-pace";
 import { BACKGROUND_WORK_DEFAULTS } from "../src/apply/background-work";
-import { FileHoldMarks } from "../src/apply/hold-mark";
+import { FileHoldMarkerStore } from "../src/apply/hold-mark";
 import { AppliedState } from "../src/disk/applied-state";
 import { openAppliedState } from "../src/disk/open-applied-state";
 import type { ApplierMessage, ApplierReport } from "../src/messages/applier-messages";
@@ -156,11 +156,11 @@ function applierOn(state: AppliedState, directory: string): ApplierActor {
     sliceRowsMax: 10_000,
   };
   const snapshots = new SnapshotHandler({ chunkBytesMax: MIB, windowChunks: 1 }, { state, reports, clock });
-  const marks = new FileHoldMarks(directory);
+  const marks = new FileHoldMarkerStore(directory);
   const applier: ApplierActor = new ApplierActor(options, {
     state,
     snapshots,
-    marks,
+    holdMarkers: marks,
     crashes: NO_CRASHES,
     reports,
     clock,

@@ -3,7 +3,7 @@ import { readdir } from "node:fs/promises";
 import { hexId, isDiskFull, asError, pause, systemClock } from "@quorate/base";
 import { instantCheck, PageServer, pageServerOptions, type HealthCheck } from "@quorate/http-server";
 import { markRetired, retirementText, type RetirementCause, type Run } from "@quorate/lifecycle";
-import { explainFence, type FenceMark, fenceOf, putFence, changeRecord } from "@quorate/member-folder";
+import { explainFence, type FenceMarker, fenceOf, putFence, changeRecord } from "@quorate/member-folder";
 import { keepMemoryLimit, tuneV8 } from "@quorate/memory";
 import { explained } from "@quorate/options";
 import { DivergedError } from "@quorate/raft";
@@ -335,10 +335,10 @@ export class NodeProcess {
   }
 
   /** Writes the fence marker. It never throws: the disk that can't store the marker may be the corrupt one, and the process must exit in any case. */
-  #fence({ part, why }: DetectedCorruption, isOnlyCopy: boolean): FenceMark {
+  #fence({ part, why }: DetectedCorruption, isOnlyCopy: boolean): FenceMarker {
     const { dataDir, name } = this.options;
     const at = new Date().toISOString();
-    const marker: FenceMark = { part, why, at, memberName: name, memberId: this.#displayId, isOnlyCopy };
+    const marker: FenceMarker = { part, why, at, memberName: name, memberId: this.#displayId, isOnlyCopy };
     try {
       putFence(dataDir, marker);
     } catch (error) {

@@ -7,7 +7,7 @@ import {
   keptRevisionsText,
   lineageOf,
   markActive,
-  markOrdered,
+  withRecoveryIntent,
   recoveryCommand,
   remedyText,
   type OtherCluster,
@@ -59,7 +59,7 @@ import {
 } from "./startup/connect-and-claim-id";
 import { openData, type OpenData, type OpenDataDependencies } from "./startup/open-data";
 import { nodeReadiness, type Readiness } from "./startup/readiness";
-import { markStop, takeSilentMs } from "./startup/stop-mark";
+import { writeStopMarker, takeSilentMs } from "./startup/stop-mark";
 import { KeptDirectories } from "./lifecycle/kept-writes";
 import { RivalClusterMonitor, type RivalClusterMonitorDependencies } from "./lifecycle/rival-cluster-monitor";
 import { queryNodeStatus } from "./lifecycle/member-reports";
@@ -316,7 +316,7 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
   }
   stack.defer(() => {
     node.stop();
-    return markStop(options.dataDir);
+    return writeStopMarker(options.dataDir);
   });
   stack.use(new Ballast(options, { clock: systemClock, logger })).start();
   const threads = stack.use(new ThreadWatch(data.pulses, systemClock));
@@ -338,7 +338,7 @@ function createFailoverHooks({ host, restart }: NodeEnvironment): NonNullable<Ra
     record: () => host.record(),
     storeProposals: (proposedFailovers) => host.write({ ...host.record(), proposedFailovers }),
     begin: async (intent) => {
-      await host.write(markOrdered(host.record(), intent));
+      await host.write(withRecoveryIntent(host.record(), intent));
       systemClock.setTimer(FAILOVER_RESTART_DELAY_MS, restart);
     },
   };

@@ -1,5 +1,5 @@
 import type { ApplyCrashes } from "../src/apply/apply-crashes";
-import type { HoldMark, HoldMarks } from "../src/apply/hold-mark";
+import type { HoldMarker, HoldMarkerStore } from "../src/apply/hold-mark";
 
 export const NO_CRASHES: ApplyCrashes = {
   isCareful: false,
@@ -7,14 +7,14 @@ export const NO_CRASHES: ApplyCrashes = {
   survived: () => undefined,
 };
 
-export class MemoryHoldMarks implements HoldMarks {
-  #marker: HoldMark | undefined;
+export class MemoryHoldMarkerStore implements HoldMarkerStore {
+  #marker: HoldMarker | undefined;
 
-  read(): HoldMark | undefined {
+  read(): HoldMarker | undefined {
     return this.#marker;
   }
 
-  write(marker: HoldMark): void {
+  write(marker: HoldMarker): void {
     this.#marker = marker;
   }
 

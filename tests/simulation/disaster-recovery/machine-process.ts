@@ -1,7 +1,7 @@
 import { pause } from "@quorate/base";
 import {
   markActive,
-  markOrdered,
+  withRecoveryIntent,
   storedOrderOf,
   type QueryResponses,
   type Drawn,
@@ -149,7 +149,7 @@ export class MachineProcess extends NodeHost {
           record: () => this.record(),
           storeProposals: (proposedFailovers) => this.write({ ...this.record(), proposedFailovers }),
           begin: async (order) => {
-            await this.write(markOrdered(this.record(), order));
+            await this.write(withRecoveryIntent(this.record(), order));
             clock.setTimer(300, () => machine.restart());
           },
         },

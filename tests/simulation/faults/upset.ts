@@ -1,11 +1,11 @@
 import type { Timer } from "@quorate/base";
-import type { Mark } from "../marks";
+import type { RareState } from "../marks";
 import type { SimulatedMember } from "../simulated-member";
 import { between } from "./cuts";
 import { crash, mayLose } from "./node-faults";
 import { chosen, DONE, others, victimOf, type Begin, type End, type World } from "./world";
 
-const RARE_STATES: readonly (readonly [Mark, (member: SimulatedMember) => boolean])[] = [
+const RARE_STATES: readonly (readonly [RareState, (member: SimulatedMember) => boolean])[] = [
   ["a change of the voters was cut while a member was held", ({ isHeld }) => isHeld],
   ["a change of the voters was cut while a member was in repair", ({ isRepairing }) => isRepairing],
   ["a change of the voters was cut while a member was damaged", ({ isWhole }) => !isWhole],
@@ -49,7 +49,7 @@ export const upset: Begin<"upset"> = (world, fault) => {
 };
 
 function cutOff(world: World, { name }: SimulatedMember, pick: number): End {
-  for (const [rareState, isIn] of RARE_STATES) if (world.members.some(isIn)) world.marks.sometimes(rareState);
+  for (const [rareState, isIn] of RARE_STATES) if (world.members.some(isIn)) world.rareStates.sometimes(rareState);
   const side = [name, ...(pick % 2 === 0 ? [] : chosen(others(world, [name]), pick))];
   return world.cuts.cut(between(side, others(world, side)));
 }

@@ -41,7 +41,7 @@ export const loseHalf: Begin<"lose-half"> = (world, fault) => {
   let heal: End | undefined;
   const injectLoss = (): void => {
     const half = halfOf(world, pick);
-    if (afterMs !== undefined) world.marks.sometimes("a half was lost in a change");
+    if (afterMs !== undefined) world.rareStates.sometimes("a half was lost in a change");
     if (how === "crash")
       heal = crashAll({ ...world, members: half }, { ...fault, kind: "crash-all", powerLoss: true });
     else heal = cutOff(world, half, how === "cut-with-gateway");

@@ -1,7 +1,7 @@
 import type { VirtualTime } from "@quorate/base";
 import type { Configuration } from "@quorate/raft";
 import type { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
-import type { Marks } from "../marks";
+import type { ReachedStates } from "../marks";
 import type { FaultKind, FaultOf, Victim } from "../schedule";
 import type { SimulatedMember } from "../simulated-member";
 import type { SimulatedOperator } from "../simulated-operator";
@@ -22,7 +22,7 @@ export interface World {
   readonly network: MemoryNetwork;
   readonly brokers: SimulatedBrokers;
   readonly cuts: Cuts;
-  readonly marks: Marks;
+  readonly rareStates: ReachedStates;
   readonly members: readonly SimulatedMember[];
   /** Returns the newest configuration that any member has applied. */
   readonly configuration: () => Configuration;

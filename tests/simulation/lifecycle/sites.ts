@@ -1,5 +1,5 @@
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
-import { markOrdered, orderFor, storedOrderOf } from "@quorate/lifecycle";
+import { withRecoveryIntent, orderFor, storedOrderOf } from "@quorate/lifecycle";
 import { isVoter } from "@quorate/quorum";
 import { judgeFailover } from "../../../services/raft-node/src/sites/failover-rules";
 import { judgeSwitch, type SiteSurvey } from "../../../services/raft-node/src/sites/site-rules";
@@ -127,7 +127,7 @@ export function failOver(
     ...{ sites: plan.sites, revision: plan.sites && revision + 1, isFailover: true },
   });
   world.confirmLoss([data.origin!, ...others.flatMap((other) => world.originsOf(other))]);
-  storeRecord(source.disk, markOrdered(source.disk.record, intent));
+  storeRecord(source.disk, withRecoveryIntent(source.disk.record, intent));
   source.restart();
   if (!mayBeKilled || randomChance(world.prng, 0.7)) return source;
   source.host!.changesLeft = randomInteger(world.prng, 1, 6);

@@ -1,6 +1,6 @@
 import { randomChance, randomInteger, randomPick, hexId } from "@quorate/base";
 import type { Flags } from "@quorate/lifecycle";
-import { lineageMarkOf } from "@quorate/lineage";
+import { deriveLineageMark } from "@quorate/lineage";
 import { Chronicle } from "./chronicle";
 import { CLUSTER, nodeFlags, onSharedBrokers } from "./flags";
 import { Gateways } from "./gateways";
@@ -60,7 +60,7 @@ export class World extends Chronicle {
         callWaitMs: initialMembers.length === 1 ? 3500 : 1500,
         joinWaitMs: 10_000,
       },
-      clusterIdOf: (directories) => 2n * BigInt(lineageMarkOf(directories)),
+      clusterIdOf: (directories) => 2n * BigInt(deriveLineageMark(directories)),
       brokersOf: (cluster, clusterId) => (clusterId % 2n === 1n ? `${cluster}~${hexId(clusterId)}` : cluster),
       isSeparateNode: this.isSeparateNode,
       ...(this.isSeparateNode && onSharedBrokers(CLUSTER)),

@@ -16,7 +16,7 @@ interface Backup {
 }
 
 /** Returns, by cluster id, the lineage nonce (`mark`) to assume for backups of the earliest builds, which store none. It is that of the oldest cluster with this id. */
-export function oldestMarks(
+export function oldestNoncesByCluster(
   backups: readonly Backup[],
   running: Lineage | undefined,
 ): Map<bigint, number | undefined> {

@@ -3,7 +3,7 @@
  * format 2: the higher number only kept out builds that took two backups of one revision for equal.
  */
 import * as z from "zod";
-import { packMarks } from "../packed-marks";
+import { packTimestamps } from "../packed-marks";
 import { historyFieldsIn } from "./lineage-blob";
 
 /** Tells apart the histories of one cluster id, even if the blob `lineage` is lost. */
@@ -35,7 +35,7 @@ export function upgradeManifest(json: unknown): { readonly json: unknown; readon
   if (fields === undefined) return { json };
   const [, mark, rollbacks] = LABEL.exec(fields.version) ?? [];
   return {
-    json: { ...fields, version: fields.version.replace(LABEL, ""), marks: packMarks(fields.marks) },
+    json: { ...fields, version: fields.version.replace(LABEL, ""), marks: packTimestamps(fields.marks) },
     ...(mark && { label: { mark: Number(mark) || undefined, rollbacks: Number(rollbacks) } }),
   };
 }

@@ -1,4 +1,4 @@
-import { hasOfferMark } from "@quorate/protocol";
+import { hasOfferRequest } from "@quorate/protocol";
 import { RecipeBench } from "../../testing/recipe-bench";
 import type { QuorateClient } from "../quorate-client";
 import type { Job } from "./job";
@@ -21,7 +21,7 @@ class OffersBench extends RecipeBench {
     this.network.faults.setEverywhere({ delayMs: { min: 1, max: 1 } });
     this.cluster.beforeBatch = (calls) => {
       for (const { bytes } of calls) {
-        if (hasOfferMark(bytes)) this.onAsked?.();
+        if (hasOfferRequest(bytes)) this.onAsked?.();
         if (/q\/ready\/0.*q\/taken\/0/s.test(Buffer.from(bytes).toString())) this.takes += 1;
       }
     };

@@ -5,7 +5,7 @@ import { DatabaseReader } from "../bbolt/database-reader";
 import { metaPage } from "../bbolt/meta-page";
 import { readAtOf } from "../file/read-at";
 import { revisionKey } from "../rows/revision-key";
-import { staleMarkFor, stalenessOf, type Staleness } from "./stale-mark";
+import { createStaleMarker, stalenessOf, type Staleness } from "./stale-mark";
 
 const readerOf = (file: Uint8Array): DatabaseReader => new DatabaseReader({ readAt: readAtOf(file) });
 
@@ -26,7 +26,7 @@ function databaseOf(keys: readonly string[], commits = 0): Uint8Array {
 
 describe("the mark of a database that was taken over", () => {
   const taken = databaseOf(["a", "b"]);
-  const { offset, bytes } = staleMarkFor(readerOf(taken));
+  const { offset, bytes } = createStaleMarker(readerOf(taken));
 
   it.each<[Staleness | undefined, string, Uint8Array]>([
     ["left-behind", "a copy", taken],

@@ -24,7 +24,7 @@ const MARKER_BYTES = 4096;
 export type Staleness = "left-behind" | "same-keys";
 
 /** Returns the stale marker for this database, and the file offset at which to write it. */
-export function staleMarkFor(reader: DatabaseReader): {
+export function createStaleMarker(reader: DatabaseReader): {
   readonly offset: number;
   readonly bytes: Uint8Array;
 } {

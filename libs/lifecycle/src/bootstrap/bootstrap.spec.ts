@@ -1,4 +1,4 @@
-import { lineageMarkOf } from "@quorate/lineage";
+import { deriveLineageMark } from "@quorate/lineage";
 import { peerResponses, begunWith, EMPTY_RESPONSE, INITIAL_MEMBERS, initialMemberStep } from "../../testing/empty-founder";
 import {
   advised,
@@ -57,7 +57,7 @@ describe("an empty initial member", () => {
   it("marks a cluster whose id comes from the flags", () => {
     expect(next(RAFT_NODE, EMPTY)).toHaveProperty(
       "record.lineage.mark",
-      lineageMarkOf(AGREEMENT.directories),
+      deriveLineageMark(AGREEMENT.directories),
     );
   });
 

@@ -1,4 +1,4 @@
-import { lineageMarkOf } from "@quorate/lineage";
+import { deriveLineageMark } from "@quorate/lineage";
 import type { QueriedInitialMember, StartInput, Notice } from "../facts";
 import { firstRun, joinAsLateInitialMember, type ClusterHasRun } from "../join";
 import { isAtBootstrapBrokers } from "../observations";
@@ -79,7 +79,7 @@ function findEarlierRun(
 
 function storeAgreement({ flags, directory: { record } }: StartInput, agreement: Agreement): Step {
   // A cluster id that is derived from the random directory ids is unique already, so its lineage needs no random mark.
-  const mark = flags.givenIds && lineageMarkOf(agreement.directories);
+  const mark = flags.givenIds && deriveLineageMark(agreement.directories);
   return write({ ...record, agreement, lineage: { clusterId: agreement.clusterId, mark, ancestors: [] } });
 }
 

@@ -59,9 +59,9 @@ export interface EtcdFiles {
 /** The subdirectory that Quorate creates in a data directory that it takes over from etcd. */
 export interface OwnDirectory {
   /** Whether `member` contains the marker of this takeover. */
-  readonly isMarked: boolean;
+  readonly hasMarker: boolean;
   /** Whether this takeover has put its marker into `member`. A `member` without the marker is then a different directory. */
-  readonly needsMark: boolean;
+  readonly expectsMarker: boolean;
   /** Whether the takeover has come so far that the member no longer needs etcd's files. */
   readonly hasData: boolean;
   readonly memberId: bigint | undefined;
@@ -73,7 +73,7 @@ export interface OwnDirectory {
   /** Whether that ballot has chosen a log. */
   readonly isChosen: boolean;
   /** The ends of etcd's logs in all subdirectories of the data directory that contain the marker. */
-  readonly markedLogs: readonly LogEnd[];
+  readonly markedLogEnds: readonly LogEnd[];
   readonly ranAt: number;
   /** Whether the file times are the original ones. False for a copy with new times. */
   readonly hasTrueTimes: boolean;

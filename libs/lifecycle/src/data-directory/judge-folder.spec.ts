@@ -36,14 +36,14 @@ function judged({ etcd, own, ...scene }: Scene): string {
     etcd: { log: undefined, end: undefined, isSeen: false, ranAt: 0, writtenAt: 0, placedAt: 0, ...etcd },
     own: own && {
       ...{
-        isMarked: true,
-        needsMark: true,
+        hasMarker: true,
+        expectsMarker: true,
         hasData: true,
         memberId: 1n,
         taken: TAKEN,
         takenAt: TOOK_OVER_AT,
       },
-      ...{ hasPromised: true, isChosen: true, markedLogs: [], ranAt: RAN_AT, hasTrueTimes: true, ...own },
+      ...{ hasPromised: true, isChosen: true, markedLogEnds: [], ranAt: RAN_AT, hasTrueTimes: true, ...own },
     },
   };
   const verdict = detectMemberDirChange(facts, facts);
@@ -111,9 +111,9 @@ describe("a directory that was taken over", () => {
       own: { ...scene.own },
       etcd: { log: logTo(), ...scene.etcd },
     });
-  const unmarked = { isMarked: false };
-  const earlier = { isMarked: false, needsMark: false };
-  const unfinished = { hasData: false, isMarked: false, needsMark: false };
+  const unmarked = { hasMarker: false };
+  const earlier = { hasMarker: false, expectsMarker: false };
+  const unfinished = { hasData: false, hasMarker: false, expectsMarker: false };
   const [nothing, other] = [{ contents: "nothing" }, { contents: "other" }] as const;
   const GONE = /^refused: .*the data of etcd are gone/;
 
@@ -126,15 +126,15 @@ describe("a directory that was taken over", () => {
     ["with foreign files in place of member/", { ...other, own: unmarked }, /^refused: .*no whole data/],
     ["with foreign files beside the mark", other, UNCHANGED],
     ["with only the mark left", nothing, UNCHANGED],
-    ["without member/", { ...nothing, own: { ...unmarked, markedLogs: [TAKEN] } }, REMOVED],
+    ["without member/", { ...nothing, own: { ...unmarked, markedLogEnds: [TAKEN] } }, REMOVED],
     [
       "without member/ and a note of its end",
-      { ...nothing, own: { ...unmarked, taken: undefined, markedLogs: [LATER] } },
+      { ...nothing, own: { ...unmarked, taken: undefined, markedLogEnds: [LATER] } },
       REMOVED,
     ],
     [
       "with member/ renamed after etcd ran again",
-      { ...nothing, own: { ...unmarked, markedLogs: [TAKEN, LATER] } },
+      { ...nothing, own: { ...unmarked, markedLogEnds: [TAKEN, LATER] } },
       UNCHANGED,
     ],
     ["before the end of etcd's data was noted", { own: { taken: undefined } }, UNCHANGED],
@@ -261,7 +261,7 @@ it("judges a directory of this build alike, whatever the clocks were when its fi
     const time = () => pick(0, TOOK_OVER_AT, RAN_AT, RAN_AT + 7_200_000);
     const contents = pick("nothing", "etcd", "quorate", "other");
     const etcd = { log: logTo(pick(RESTORED, TAKEN, LATER), pick(1n, 2n)), isSeen: pick(true, false) };
-    const own = { isMarked: pick(true, false), hasData: pick(true, false), taken: pick(RESTORED, TAKEN) };
+    const own = { hasMarker: pick(true, false), hasData: pick(true, false), taken: pick(RESTORED, TAKEN) };
     const isTakenOver = pick(true, false);
     const kindAtDrawnTimes = () =>
       judged({

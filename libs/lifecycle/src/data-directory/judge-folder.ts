@@ -70,14 +70,14 @@ function classifyNative(state: DataDirectoryState, { forceNewCluster }: Director
 function classifyTakenOver(state: DataDirectoryState, takeover: OwnDirectory, flags: DirectoryFlags): DirectoryVerdict {
   const { contents } = state;
   if (contents === "nothing" || contents === "other") return classifyWithoutData(state, takeover, flags);
-  if (takeover.needsMark && !takeover.isMarked) return REPLACED;
-  if (contents === "quorate") return takeover.isMarked ? MIXED : classifyUnmarkedReplacement(state, takeover);
+  if (takeover.expectsMarker && !takeover.hasMarker) return REPLACED;
+  if (contents === "quorate") return takeover.hasMarker ? MIXED : classifyUnmarkedReplacement(state, takeover);
   return classifyEtcdFiles(state, takeover);
 }
 
 function classifyWithoutData(state: DataDirectoryState, takeover: OwnDirectory, flags: DirectoryFlags): DirectoryVerdict {
   const { contents } = state;
-  const { isMarked: hasMarker, needsMark: expectsMarker } = takeover;
+  const { hasMarker, expectsMarker } = takeover;
   if (state.isNested) return refused({ kind: "nested" });
   if (contents === "other" && expectsMarker && !hasMarker) return refused({ kind: "replaced-by-other-files" });
   if (!takeover.hasData) {
@@ -91,7 +91,7 @@ function classifyWithoutData(state: DataDirectoryState, takeover: OwnDirectory, 
 
 function classifyEtcdFiles(state: DataDirectoryState, takeover: OwnDirectory): DirectoryVerdict {
   const { etcd } = state;
-  const { taken: logEndAtTakeover, isMarked: hasMarker } = takeover;
+  const { taken: logEndAtTakeover, hasMarker } = takeover;
   const log = logEndAtTakeover && etcd.log;
   if (logEndAtTakeover === undefined || log?.last === undefined) return UNCHANGED;
   const comparison = compareLogEnds(log.last, logEndAtTakeover);

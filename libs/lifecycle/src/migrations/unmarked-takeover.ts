@@ -7,9 +7,9 @@ import { compareLogEnds, type LogEnd } from "@quorate/lineage";
  */
 export function isRenamedOnAdvice(takeover: {
   readonly taken: LogEnd | undefined;
-  readonly markedLogs: readonly LogEnd[];
+  readonly markedLogEnds: readonly LogEnd[];
 }): boolean {
-  const { taken: logEndAtTakeover, markedLogs: markedLogEnds } = takeover;
+  const { taken: logEndAtTakeover, markedLogEnds } = takeover;
   return logEndAtTakeover !== undefined && markedLogEnds.some((last) => compareLogEnds(last, logEndAtTakeover) > 0);
 }
 

@@ -87,7 +87,7 @@ export function markRetired(record: MemberRecord, cause: RetirementCause, cluste
 }
 
 /** Returns the record with a recovery intent, which the next step carries out. If the intent is dropped, the member goes on as before. */
-export function markOrdered(record: MemberRecord, intent: RecoveryIntent): MemberRecord {
+export function withRecoveryIntent(record: MemberRecord, intent: RecoveryIntent): MemberRecord {
   const { recovery } = record;
   const next = recovery.state === "applying" ? recovery.next : recovery.state;
   return { ...record, recovery: { state: "applying", order: intent, next } };

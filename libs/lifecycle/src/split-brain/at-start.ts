@@ -7,7 +7,7 @@ import {
   applyChange,
   fencedBy,
   lineageOf,
-  markOrdered,
+  withRecoveryIntent,
   retirementIn,
   withAddresses,
   type ExtraWrites,
@@ -49,7 +49,7 @@ export function meetSuccessorAtStart(input: StartInput, identity: Identity): Ste
       // A failover keeps its members listed. But the operator may have removed the voters of the lost site since.
       const mayBeUnlisted = !successor.isFailover || data!.isLearner !== true || undefined;
       return write(
-        markOrdered(record, { lineage: successor.lineage, isSource: false, formerPeers, mayBeUnlisted }),
+        withRecoveryIntent(record, { lineage: successor.lineage, isSource: false, formerPeers, mayBeUnlisted }),
       );
     }
     case "retire":

@@ -1,5 +1,5 @@
 // `--force-new-cluster` makes a member the only one of a new cluster.
-import { ancestorIn, ancestorsAfterForce, lineageMarkOf } from "@quorate/lineage";
+import { ancestorIn, ancestorsAfterForce, deriveLineageMark } from "@quorate/lineage";
 import { connectAsForced } from "../brokers";
 import type { StartInput } from "../facts";
 import { lineageOf, retirementIn, withAddresses, type Identity } from "../record";
@@ -56,7 +56,7 @@ function isLeftOver({ flags, directory: { record } }: StartInput, identity: Iden
 function forceToExplicitId({ directory, drawn: randomIds }: StartInput, identity: Identity): Step {
   const { clusterId, memberId } = identity;
   // If the flags stay and an older disk comes back, it is forced to the same cluster id again. A random lineage mark tells the two clusters apart.
-  const mark = lineageMarkOf(new Map([[memberId, randomIds.directoryId]]));
+  const mark = deriveLineageMark(new Map([[memberId, randomIds.directoryId]]));
   const isPending = (directory.anchor?.clusterId ?? clusterId) !== clusterId;
   const lineage = isPending ? { clusterId, mark, ancestors: [] } : lineageOf(directory.record, clusterId);
   return { kind: "run", identity, lineage, data: "force", warnings: [] };

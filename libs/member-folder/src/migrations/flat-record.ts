@@ -6,7 +6,7 @@
  */
 import {
   lineageOf,
-  markOrdered,
+  withRecoveryIntent,
   NONE,
   orderFor,
   type RecoveryIntent,
@@ -91,7 +91,7 @@ export function recordOfOldFiles(files: OldFiles): MemberRecord {
   if (failoverOrder === undefined || flat.succession !== undefined) return record;
   // A format 1 failover intent doesn't name the cluster that it replaces.
   const source = lineageOf(record, (files.anchor ?? identity ?? lineage)?.clusterId ?? 0n);
-  return markOrdered(record, toRecoveryIntent(failoverOrder, source));
+  return withRecoveryIntent(record, toRecoveryIntent(failoverOrder, source));
 }
 
 /** Merges the files into one flat record. The two small files were written last, and some builds wrote only them. So they win wherever they differ from `lifecycle.json`. */

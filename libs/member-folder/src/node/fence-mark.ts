@@ -8,7 +8,7 @@ import { parseStoredJson, writeJsonFile } from "@quorate/storage";
 export type CorruptPart = "state" | "log";
 
 /** Says why a member must not run with its data. It is stored as a marker file beside the data, which only an operator's command removes. */
-export interface FenceMark {
+export interface FenceMarker {
   readonly part: CorruptPart;
   /** The corruption, as a text for people. */
   readonly why: string;
@@ -39,21 +39,21 @@ export const FENCE_FILE = "fenced.json";
  *
  * @returns `undefined` if the member in `dataDir` is not fenced.
  */
-export function fenceOf(dataDir: string): FenceMark | undefined {
+export function fenceOf(dataDir: string): FenceMarker | undefined {
   const path = join(dataDir, FENCE_FILE);
   if (!existsSync(path)) return undefined;
-  return markOf(readFileSync(path, "utf8"));
+  return parseFenceMarker(readFileSync(path, "utf8"));
 }
 
 /** Fences the member in `dataDir`, durably. An existing marker is kept, because the first corruption matters most. */
-export function putFence(dataDir: string, marker: FenceMark): void {
+export function putFence(dataDir: string, marker: FenceMarker): void {
   const path = join(dataDir, FENCE_FILE);
   if (existsSync(path)) return;
   writeJsonFile(path, FENCE_JSON, marker);
 }
 
 /** A text for the operator: what happened and what to do. */
-export function explainFence(dataDir: string, marker: FenceMark): string {
+export function explainFence(dataDir: string, marker: FenceMarker): string {
   const { memberName, memberId, at, why, part, isOnlyCopy } = marker;
   return `${memberName} is fenced since ${at}: ${why}. Its data are kept as they are. ${remedy()}`;
 
@@ -79,7 +79,7 @@ export function explainFence(dataDir: string, marker: FenceMark): string {
 }
 
 /** Parses a fence marker. An unreadable one counts as a corrupt log, which is the worse of the two cases. */
-export function markOf(text: string): FenceMark {
+export function parseFenceMarker(text: string): FenceMarker {
   try {
     return parseStoredJson(text, FENCE_JSON, FENCE_FILE);
   } catch {

@@ -9,10 +9,10 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { explainFence, FENCE_FILE, fenceOf, putFence, type FenceMark } from "./fence-mark";
+import { explainFence, FENCE_FILE, fenceOf, putFence, type FenceMarker } from "./fence-mark";
 import { recoverMember, RecoveryRefusedError } from "./recover-member";
 
-const MARK: FenceMark = {
+const MARK: FenceMarker = {
   part: "state",
   why: "a block does not match its checksum",
   at: "2026-01-02T03:04:05.000Z",
@@ -52,7 +52,7 @@ describe("the fence of a member", () => {
     expect(() => recoverMember(dataDir)).toThrow(RecoveryRefusedError);
   });
 
-  it.each<[string, Partial<FenceMark>, RegExp]>([
+  it.each<[string, Partial<FenceMarker>, RegExp]>([
     ["how to recover a state", {}, /quorate member recover --data-dir \//],
     [
       "how to replace a member with a damaged log",
@@ -82,7 +82,7 @@ describe("the fence of a member", () => {
     expect(fenceOf(dataDir)).toBeUndefined();
   });
 
-  it.each<[string, Partial<FenceMark> | undefined]>([
+  it.each<[string, Partial<FenceMarker> | undefined]>([
     ["there is no fence", undefined],
     ["the log is damaged", { part: "log" }],
     ["no other member has the state", { isOnlyCopy: true }],

@@ -16,7 +16,7 @@ import type { KeyReader } from "./key-counts";
 interface PagedList {
   readonly id: string;
   /** The list's checkpoints, in key order. */
-  readonly marks: Checkpoint[];
+  readonly checkpoints: Checkpoint[];
   /** The rank of the end, once it is known. */
   endRank: number | undefined;
 }
@@ -72,7 +72,7 @@ export class PastCounts {
     }
     const { rank } = gap.read === 0 ? checkpoint : this.#addCheckpoint(list, from, checkpoint.rank + gap.read);
     if (list.endRank !== undefined) return { count: list.endRank - rank, read: gap.read, next: undefined };
-    const last = list.marks.at(-1)!;
+    const last = list.checkpoints.at(-1)!;
     const remainder = this.#countFromCheckpoint(revision, last, to, Math.max(1, readMax - gap.read));
     if (remainder.next === undefined) list.endRank = last.rank + remainder.read;
     return { count: last.rank + remainder.read - rank, read: gap.read + remainder.read, next: remainder.next };
@@ -95,10 +95,10 @@ export class PastCounts {
   /** Returns the last checkpoint at or before `from`. If there is none, a new list begins at `from`. */
   #checkpointBefore(revision: Revision, from: Uint8Array, to: Uint8Array | undefined): Checkpoint {
     const id = to === undefined ? `${revision}` : `${revision} ${binaryString(to)}`;
-    const checkpoints = this.#lists.get(id)?.marks ?? [];
+    const checkpoints = this.#lists.get(id)?.checkpoints ?? [];
     const existing = checkpoints[indexOfKey(checkpoints, successorOf(from)) - 1];
     if (existing !== undefined) return existing;
-    const list: PagedList = { id, marks: [], endRank: undefined };
+    const list: PagedList = { id, checkpoints: [], endRank: undefined };
     this.#lists.set(id, list);
     return this.#addCheckpoint(list, from, 0);
   }
@@ -119,11 +119,11 @@ export class PastCounts {
   }
 
   #addCheckpoint(list: PagedList, key: Uint8Array, rank: number): Checkpoint {
-    const index = indexOfKey(list.marks, key);
-    const existing = list.marks[index];
+    const index = indexOfKey(list.checkpoints, key);
+    const existing = list.checkpoints[index];
     if (existing !== undefined && compareBytes(existing.key, key) === 0) return existing;
     const checkpoint = { list, key: new Uint8Array(key), rank };
-    list.marks.splice(index, 0, checkpoint);
+    list.checkpoints.splice(index, 0, checkpoint);
     this.#checkpoints.push(checkpoint);
     this.#bytes += checkpointMemoryBytes(checkpoint);
     return checkpoint;
@@ -133,8 +133,8 @@ export class PastCounts {
     while (this.#bytes > this.bytesMax) {
       const oldest = this.#checkpoints.shift()!;
       const { list } = oldest;
-      list.marks.splice(indexOfKey(list.marks, oldest.key), 1);
-      if (list.marks.length === 0 && this.#lists.get(list.id) === list) this.#lists.delete(list.id);
+      list.checkpoints.splice(indexOfKey(list.checkpoints, oldest.key), 1);
+      if (list.checkpoints.length === 0 && this.#lists.get(list.id) === list) this.#lists.delete(list.id);
       this.#bytes -= checkpointMemoryBytes(oldest);
     }
   }

@@ -5,10 +5,10 @@
  */
 const MARGIN_FLAG = Uint8Array.of(0xc0, 0x3e, 0x01);
 
-export function withMarginMark(request: Uint8Array): Uint8Array {
+export function withQuotaMarginFlag(request: Uint8Array): Uint8Array {
   return Buffer.concat([MARGIN_FLAG, request]);
 }
 
-export function hasMarginMark(request: Uint8Array): boolean {
+export function hasQuotaMarginFlag(request: Uint8Array): boolean {
   return MARGIN_FLAG.every((byte, index) => request[index] === byte);
 }

@@ -18,18 +18,18 @@ export const OFFERED_JOBS_MAX = 128;
 /** The tag of field 1001. */
 const OFFER_FIELD_TAG = Uint8Array.of(0xca, 0x3e);
 
-export function withOfferMark(range: Uint8Array, offer: OfferRequest): Uint8Array {
+export function withOfferRequest(range: Uint8Array, offer: OfferRequest): Uint8Array {
   return Buffer.concat([OfferMark.encode({ offer }).finish(), range]);
 }
 
-export function hasOfferMark(range: Uint8Array): boolean {
+export function hasOfferRequest(range: Uint8Array): boolean {
   return range[0] === OFFER_FIELD_TAG[0] && range[1] === OFFER_FIELD_TAG[1];
 }
 
 /** Returns whether a range is a request for offers that is short enough to be served as one. Such requests share batches, so a long range would delay those of other workers. */
 export function isShortOfferRequest(bytes: Uint8Array, range: RangeRequest): boolean {
   const hasFewJobs = range.limit > 0 && range.limit <= OFFERED_JOBS_MAX;
-  return hasOfferMark(bytes) && hasFewJobs && !isLongRange({ ...range, limit: 1 });
+  return hasOfferRequest(bytes) && hasFewJobs && !isLongRange({ ...range, limit: 1 });
 }
 
 /**
@@ -38,7 +38,7 @@ export function isShortOfferRequest(bytes: Uint8Array, range: RangeRequest): boo
  * @throws {DecodeError}
  */
 export function offerRequestOf(range: Uint8Array): OfferRequest | undefined {
-  if (!hasOfferMark(range)) return undefined;
+  if (!hasOfferRequest(range)) return undefined;
   const { offer } = decodeMessage("OfferMark", OfferMark, range);
   return {
     worker: offer?.worker ?? "",

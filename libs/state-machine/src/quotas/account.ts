@@ -1,8 +1,8 @@
 import { afterPrefix, compareBytes, copyOf, EMPTY_BYTES, textOf } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import { liveBytesOf, type ReadView, type Revision } from "@quorate/mvcc";
-import { HistoryMarks } from "./history-marks";
-import { DELETION_MARK_BYTES, LAST_STATUS_BYTES } from "./kubernetes-objects";
+import { HistoryHistogram } from "./history-marks";
+import { DELETION_TIMESTAMP_BYTES, LAST_STATUS_BYTES } from "./kubernetes-objects";
 import {
   VERSION_BYTES,
   type Quota,
@@ -32,7 +32,7 @@ export class Account {
   peakBytes = 0;
   /** How much the prefix has grown while it was above its limit of bytes. */
   overdraft = 0;
-  readonly history = new HistoryMarks();
+  readonly history = new HistoryHistogram();
   /** The first key that `bytes` and `keys` don't include yet. `undefined` means that all keys are counted. */
   uncounted: Uint8Array | undefined;
   /** The leases that count against this quota. Only a user with a lease limit has them. */
@@ -120,7 +120,7 @@ export class Account {
     const isFarAbove = history >= 2 * historyBytes + 4 * this.peakBytes;
     const shrinks = -growth.bytes >= (isFarAbove ? growth.written : 1);
     const mayMarkDeletion =
-      updatesObject && growth.bytes > 0 && growth.bytes <= DELETION_MARK_BYTES && !isFarAbove;
+      updatesObject && growth.bytes > 0 && growth.bytes <= DELETION_TIMESTAMP_BYTES && !isFarAbove;
     return shrinks || mayMarkDeletion ? undefined : this.exceeded("historyBytes", history, growth.written);
   }
 
@@ -139,7 +139,7 @@ export class Account {
 
   /** Whether an update of a Kubernetes object may exceed the byte limit. Half of the allowed overdraft is reserved for updates that set a deletion timestamp, so that other updates can't use it up. */
   #mayOverdraw(bytes: number): boolean {
-    const overdraftMax = (this.bytes - this.overdraft) / (bytes <= DELETION_MARK_BYTES ? 4 : 8);
+    const overdraftMax = (this.bytes - this.overdraft) / (bytes <= DELETION_TIMESTAMP_BYTES ? 4 : 8);
     return bytes <= LAST_STATUS_BYTES && this.overdraft + bytes <= overdraftMax;
   }
 

@@ -7,7 +7,7 @@ const KUBERNETES_VALUE_PREFIXES = [
 ];
 
 /** The most that a Kubernetes object grows when it gets its deletion timestamp, including a finalizer and the padding of a cipher. */
-export const DELETION_MARK_BYTES = 128;
+export const DELETION_TIMESTAMP_BYTES = 128;
 /** The most that a Kubernetes object may grow by another step of its deletion, such as the last status of a pod. */
 export const LAST_STATUS_BYTES = 4096;
 

@@ -44,7 +44,7 @@ export function Chart({ title, times, lines, scale, events, chosen: selectedTime
   const nearbyEvents = markers
     .filter((event) => Math.abs(clampTime(event.time / 1000) - time) <= Math.max(1, NEARBY_FRACTION * times.length))
     .slice(-TOOLTIP_EVENTS_MAX);
-  const { box: container, plot } = usePlot({ times, lines, scale, marks: markers, chosen: selectedTime && time });
+  const { box: container, plot } = usePlot({ times, lines, scale, markers, chosen: selectedTime && time });
   const onPointer = ({ clientX }: PointerEvent): void => onSelect(clampTime(plot.current!.timeAt(clientX)));
   const onKey = (event: KeyboardEvent): void => {
     if (event.key === "Escape") return onSelect(undefined);

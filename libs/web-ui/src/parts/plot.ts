@@ -15,7 +15,7 @@ export interface Picture {
   readonly times: readonly number[];
   readonly lines: readonly Line[];
   readonly scale: ChartScale;
-  readonly marks: readonly ClusterEvent[];
+  readonly markers: readonly ClusterEvent[];
   readonly chosen: number | undefined;
 }
 
@@ -103,7 +103,7 @@ export class Plot {
 
   #drawMarkers(plot: uPlot): void {
     const { ctx, bbox } = plot;
-    const { marks: markers, chosen: selectedTime, times } = this.#data;
+    const { markers, chosen: selectedTime, times } = this.#data;
     const size = MARKER_SIZE * uPlot.pxRatio;
     const drawVerticalLine = (time: number, colour: string, dashes: number[]): number => {
       const x = plot.valToPos(Math.min(time, times.at(-1)!), "x", true);

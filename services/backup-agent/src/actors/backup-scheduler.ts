@@ -19,7 +19,7 @@ import type { DueRun, DueRuns } from "./due-runs";
 import type { OldBackups } from "./old-backups";
 import type { MadeBackup } from "../backup-events";
 import type { SegmentMerger } from "./piece-merger";
-import type { RevisionMarks } from "./revision-marks";
+import type { RevisionTimestamps } from "./revision-marks";
 import type { TargetGuard } from "./target-guard";
 import type { TargetWatch } from "./target-watch";
 import type { Verification } from "./verification";
@@ -44,7 +44,7 @@ export interface BackupSchedulerDependencies {
   /** Lists the backups of `repository`. */
   readonly catalog: BackupCatalog;
   readonly due: DueRuns;
-  readonly marks: RevisionMarks;
+  readonly timestamps: RevisionTimestamps;
   readonly clock: Clock;
   readonly wall: WallClock;
   readonly logger: Logger;
@@ -153,7 +153,7 @@ export class BackupScheduler {
     this.#isOpen = false;
     this.dependencies.health.standBy();
     this.dependencies.watch.standBy();
-    this.dependencies.marks.clear();
+    this.dependencies.timestamps.clear();
     for (const { notify } of this.#requests.splice(0))
       notify({ kind: "failed", reason: "another agent took over" });
   }
@@ -304,7 +304,7 @@ export class BackupScheduler {
   }
 
   async #backUp({ kind, notify, trace, bytesPerSecond }: BackupRequest, isRequested = false): Promise<void> {
-    const { run, watch: monitor, due, marks: timestamps, health, abort, clock, wall, logger, metrics, publish } =
+    const { run, watch: monitor, due, timestamps, health, abort, clock, wall, logger, metrics, publish } =
       this.dependencies;
     const startedAt = clock.now();
     const wallStartedAt = wall.wallNow();

@@ -6,7 +6,7 @@ import {
   type Branch,
   type Manifest,
   type RepositoryProgress,
-  type RevisionMark,
+  type RevisionTimestamp,
 } from "@quorate/backup";
 import { isLearnerRole } from "@quorate/quorum";
 import { QUORATE_VERSION, type Logger, type TraceContext, type Tracer } from "@quorate/telemetry";
@@ -24,7 +24,7 @@ export interface BackupWriterDependencies {
   readonly tracer: Tracer;
   /** Returns 8 random hex digits. */
   readonly drawName: () => string;
-  readonly marksUpTo: (revision: number) => readonly RevisionMark[];
+  readonly timestampsUpTo: (revision: number) => readonly RevisionTimestamp[];
 }
 
 /** How a new backup is written: what it continues, and to which stream and branch it belongs. */
@@ -82,7 +82,7 @@ export class BackupWriter {
     options: BackupWriteOptions,
     { signal, progress, trace }: RunControl,
   ): Promise<Manifest> {
-    const { repository, source, tracer, marksUpTo } = this.dependencies;
+    const { repository, source, tracer, timestampsUpTo: marksUpTo } = this.dependencies;
     const { since } = options;
     if (
       since &&

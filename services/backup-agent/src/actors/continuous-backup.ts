@@ -12,7 +12,7 @@ import type { MemberReading } from "../source/member-reading";
 import type { MemberSource } from "../source/member-source";
 import { PATIENCE_MS, REPORT_MS, type BackupHealth } from "./backup-health";
 import type { BackupWriter } from "./backup-writer";
-import type { RevisionMarks } from "./revision-marks";
+import type { RevisionTimestamps } from "./revision-marks";
 import { breakOf, chainToEnd, hasOutgrownBase, type StreamEnd } from "./stream-rules";
 import type { TargetGuard } from "./target-guard";
 
@@ -23,7 +23,7 @@ export interface ContinuousBackupDependencies {
   readonly guard: TargetGuard;
   readonly writer: BackupWriter;
   readonly health: BackupHealth;
-  readonly marks: RevisionMarks;
+  readonly timestamps: RevisionTimestamps;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly tracer: Tracer;
@@ -253,7 +253,7 @@ export class ContinuousBackup {
   }
 
   async #write(view: ClusterView, end: ActiveStreamEnd, span: Span | undefined): Promise<void> {
-    const { guard, writer, catalog, marks: timestamps, health, clock, logger, metrics, signal } = this.dependencies;
+    const { guard, writer, catalog, timestamps, health, clock, logger, metrics, signal } = this.dependencies;
     await guard.checkMounted();
     using reading = await this.#open(view, end);
     if (reading.compactRevision > end.revision) return this.#reportGap(end, reading.compactRevision);

@@ -18,7 +18,7 @@ import { isSameCluster } from "@quorate/lineage";
 import type { Logger } from "@quorate/telemetry";
 import type { ClusterView } from "../source/backup-source";
 import type { MemberSource } from "../source/member-source";
-import type { RevisionMarks } from "./revision-marks";
+import type { RevisionTimestamps } from "./revision-marks";
 import { hasLostWrites } from "./stream-rules";
 import type { TargetGuard } from "./target-guard";
 
@@ -28,7 +28,7 @@ export interface HistoryTrackerDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly guard: TargetGuard;
-  readonly marks?: RevisionMarks;
+  readonly timestamps?: RevisionTimestamps;
 }
 
 type Branches = readonly History<BackupRecord>[];
@@ -87,7 +87,7 @@ export class HistoryTracker {
 
   /** Surveys the cluster, and returns its branches as they were before the survey. A segment that is written meanwhile would make the cluster seem older than its backups. */
   async #survey(): Promise<{ readonly view: ClusterView; readonly branches: Branches }> {
-    const { catalog, source, guard, marks: timestamps } = this.dependencies;
+    const { catalog, source, guard, timestamps } = this.dependencies;
     const histories = catalog.historiesOfAllKeys;
     const view = await source.survey();
     guard.check(view);
@@ -145,7 +145,7 @@ export class HistoryTracker {
       `${why}, so its backups begin a new history. The abandoned backups stay until \`quorate backup prune\` removes them`,
       { revision: view.revision, abandoned: branches.at(-1)!.id, sharedUpToRevision: forks[0]?.revision },
     );
-    this.dependencies.marks?.clear();
+    this.dependencies.timestamps?.clear();
     return { rollbacks: branches.at(-1)!.branch.rollbacks + 1, since: Infinity, forks };
   }
 

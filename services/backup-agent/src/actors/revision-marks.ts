@@ -1,4 +1,4 @@
-import { hasKept, type RevisionMark } from "@quorate/backup";
+import { hasKept, type RevisionTimestamp } from "@quorate/backup";
 import { isSameCluster } from "@quorate/lineage";
 import type { ClusterView } from "../source/backup-source";
 
@@ -6,8 +6,8 @@ import type { ClusterView } from "../source/backup-source";
 const TIMESTAMPS_MAX = 17_280;
 
 /** Records which revision was the newest at different times since the last backup. With these timestamps a cluster can be restored to a time. */
-export class RevisionMarks {
-  #timestamps: RevisionMark[] = [];
+export class RevisionTimestamps {
+  #timestamps: RevisionTimestamp[] = [];
   /** The view from which the newest timestamp came. */
   #view: ClusterView | undefined;
 
@@ -41,7 +41,7 @@ export class RevisionMarks {
   }
 
   /** Returns the timestamps for a backup that ends at `revision`. */
-  upTo(revision: number): readonly RevisionMark[] {
+  upTo(revision: number): readonly RevisionTimestamp[] {
     return this.#timestamps.filter((timestamp) => timestamp.revision <= revision);
   }
 

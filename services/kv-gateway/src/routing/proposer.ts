@@ -51,7 +51,7 @@ import type { LeaderAt, MemberId } from "./leader-view";
 import { decodeBatchResults, settleFromResult } from "./node-result";
 import type { TimeoutCause } from "./timeout-cause";
 import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sender";
-import { markOvertaken } from "./write-order";
+import { markUnsafeToResend } from "./write-order";
 import { WriteStamps } from "./write-stamps";
 
 /** The message for a proposal that the leader refuses as "malformed". It also does so for a command that its cluster version lacks. */
@@ -181,7 +181,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       const taken = this.queue.takeBatch(undefined, this.#batchCostMax);
       if (taken.length === 0) return;
       // Calls that were sent before come first in a batch.
-      if (taken[0]!.order > 0) for (const batch of this.inFlight) markOvertaken(taken, batch.calls);
+      if (taken[0]!.order > 0) for (const batch of this.inFlight) markUnsafeToResend(taken, batch.calls);
       const epoch = this.#stamps.epochIn(leader.term);
       const calls = taken.filter((call) => this.#checkBeforeSend(call, epoch));
       if (calls.length > 0) this.#send(calls, leader, now);
@@ -201,9 +201,9 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   /** Called when a batch has or may have taken effect. Marks the earlier calls without a response that must not be sent again after it. */
   #markEarlierWrites({ calls }: Batch): void {
     const { returned: requeued } = this.queue;
-    if (requeued.length > 0) markOvertaken(requeued, calls);
+    if (requeued.length > 0) markUnsafeToResend(requeued, calls);
     for (const other of this.inFlight)
-      if (other.calls[0]!.order < calls.at(-1)!.order) markOvertaken(other.calls, calls);
+      if (other.calls[0]!.order < calls.at(-1)!.order) markUnsafeToResend(other.calls, calls);
   }
 
   #send(calls: readonly WriteCall[], leader: LeaderAt, now: Instant): void {

@@ -12,7 +12,7 @@ interface LastWrites {
 }
 
 /** Sets `laterWriteMayHaveApplied` for each of `calls` whose connection has a later write in `sent` that can touch the same key. */
-export function markOvertaken(calls: readonly WriteCall[], sent: readonly WriteCall[]): void {
+export function markUnsafeToResend(calls: readonly WriteCall[], sent: readonly WriteCall[]): void {
   const connections = new Map<string | undefined, LastWrites>();
   for (const call of sent.filter(needsOrdering)) {
     const last = connections.get(call.address) ?? { any: 0, wide: 0, byKey: new Map<string, number>() };

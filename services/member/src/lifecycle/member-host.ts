@@ -18,7 +18,7 @@ import {
   type TakeoverOutcome,
   type UnfinishedWork,
 } from "@quorate/lifecycle";
-import { lineageMarkOf } from "@quorate/lineage";
+import { deriveLineageMark } from "@quorate/lineage";
 import {
   anchorOf,
   changeRecord,
@@ -69,7 +69,7 @@ import { memberSettingsOf, nodeOptionsOf, type MemberSettings } from "../setting
 import { StartProbes } from "../status/start-probes";
 import type { EtcdDirectory } from "../takeover/etcd-folder";
 import { readEtcdDirectory } from "../takeover/left-by-etcd";
-import { settleDirectory, tryToMark } from "../takeover/settle-folder";
+import { settleDirectory, tryMarkTakeover } from "../takeover/settle-folder";
 import { Takeover } from "../takeover/takeover";
 import { readTakeover } from "../takeover/takeover-record";
 import { flagsOf } from "./member-flags";
@@ -308,7 +308,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
           if (chosen !== undefined)
             changeRecord(nodeDir, (record) => ({
               ...record,
-              lineage: { clusterId, mark: lineageMarkOf(chosen.directories), ancestors: [] },
+              lineage: { clusterId, mark: deriveLineageMark(chosen.directories), ancestors: [] },
             }));
           await writeMember(dataDir, { ...identity, hasRun });
         },
@@ -390,7 +390,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     await checkOwnAddresses(this.given);
     const directory = this.#hasOwnData() ? undefined : etcdDirectory(options);
     this.#etcd = directory === undefined ? undefined : readEtcdDirectory({ directory, walDir: options.walDir });
-    if (directory !== undefined) tryToMark(directory, { logger });
+    if (directory !== undefined) tryMarkTakeover(directory, { logger });
     this.#isSettled = true;
   }
 

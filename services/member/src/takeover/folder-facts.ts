@@ -29,7 +29,7 @@ import {
 import { namesIn } from "@quorate/options";
 import { EtcdDirectory, etcdPaths, lastLogFile } from "./etcd-folder";
 import { isSeenRestore } from "./seen-restore";
-import { isMark, takeoverMarkOf, marksIn } from "./takeover-mark";
+import { isTakeoverMarker, expectedTakeoverMarker, listTakeoverMarkers } from "./takeover-mark";
 import { readTakeover } from "./takeover-record";
 
 export interface MemberDirectoryOptions extends DirectoryFlags {
@@ -80,7 +80,7 @@ export function contentsOf(directory: string): Contents {
   if (isEtcdDirectory(directory)) return "etcd";
   // A link whose target is missing may lead to a disk that is not mounted yet.
   if (!existsSync(member)) return lstatSync(member, { throwIfNoEntry: false }) ? "other" : "nothing";
-  return namesIn(member).every(isMark) ? "nothing" : "other";
+  return namesIn(member).every(isTakeoverMarker) ? "nothing" : "other";
 }
 
 function recordIn(directory: string): MemberRecord {
@@ -111,17 +111,17 @@ function inspectEtcdFiles({ directory, walDir }: MemberDirectoryOptions): EtcdFi
 function inspectOwnDirectory(directory: string): OwnDirectory {
   const dataDir = join(directory, INSIDE_ETCD);
   return lazyFields({
-    isMarked: () => marksIn(join(directory, "member")).some((marker) => marker === takeoverMarkOf(dataDir)),
-    needsMark: () => marksIn(dataDir).length > 0,
+    hasMarker: () => listTakeoverMarkers(join(directory, "member")).some((marker) => marker === expectedTakeoverMarker(dataDir)),
+    expectsMarker: () => listTakeoverMarkers(dataDir).length > 0,
     hasData: () => readMember(dataDir)?.hasRun === true || hasBegun(join(dataDir, "member")),
     memberId: () => readMember(dataDir)?.memberId,
     taken: () => readTakeover(dataDir)?.etcd,
     takenAt: () => statSync(join(dataDir, TAKEOVER_FILE)).mtimeMs,
     hasPromised: () => readTakeover(dataDir)?.acceptor.promised.round !== 0,
     isChosen: () => readTakeover(dataDir)?.acceptor.chosen !== undefined,
-    markedLogs: () =>
+    markedLogEnds: () =>
       readdirSync(directory)
-        .filter((name) => existsSync(join(directory, name, takeoverMarkOf(dataDir)!)))
+        .filter((name) => existsSync(join(directory, name, expectedTakeoverMarker(dataDir)!)))
         .flatMap((name) => lastLogFile({ log: join(directory, name, "wal") })?.last ?? []),
     ranAt: () => lastRun(dataDir),
     hasTrueTimes: () => hasOriginalTimestamps(dataDir),

@@ -19,7 +19,7 @@ import { FRESH_ACCEPTOR, type Acceptor } from "./ballot";
 import { readEtcdDirectory } from "./left-by-etcd";
 import { markRestore } from "./seen-restore";
 import { settleDirectory } from "./settle-folder";
-import { marksIn, markTakeover, removeMarks } from "./takeover-mark";
+import { listTakeoverMarkers, markTakeover, removeTakeoverMarkers } from "./takeover-mark";
 import { writeTakeover } from "./takeover-record";
 
 /** `restored` is the `member` that etcd 3.5 has restored from a snapshot. `ran` is the same after etcd has run on it.
@@ -236,7 +236,7 @@ describe("a data directory at the start of a member", () => {
     async function takeOverUnmarked(data: OfEtcd, stopped?: number): Promise<void> {
       replace(data);
       await takeOver("first");
-      for (const name of ["member", "quorate"]) removeMarks(at(name));
+      for (const name of ["member", "quorate"]) removeTakeoverMarkers(at(name));
       age(stopped);
     }
 
@@ -249,7 +249,7 @@ describe("a data directory at the start of a member", () => {
       await takeOverUnmarked("restored");
       change();
       expect(await start()).toBe("first");
-      expect(marksIn(at("member"))).toHaveLength(1);
+      expect(listTakeoverMarkers(at("member"))).toHaveLength(1);
       remove("member");
       expect(await start()).toBe("no data");
     });

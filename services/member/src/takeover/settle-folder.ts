@@ -25,7 +25,7 @@ import type { Logger } from "@quorate/telemetry";
 import { lockHolder } from "../folder/lock-holder";
 import { contentsOf, problemTextIn, verdictOn, type MemberDirectoryOptions } from "./folder-facts";
 import { readEtcdDirectory } from "./left-by-etcd";
-import { takeoverMarkOf, marksIn, markTakeover, removeMarks } from "./takeover-mark";
+import { expectedTakeoverMarker, listTakeoverMarkers, markTakeover, removeTakeoverMarkers } from "./takeover-mark";
 
 interface Dependencies {
   readonly logger: Pick<Logger, "warn">;
@@ -50,7 +50,7 @@ export async function settleDirectory(
   const verdict = verdictOn(options);
   if (verdict.kind === "refused") {
     // Whoever moves `member` away after this refusal has chosen the data of Quorate.
-    if (verdict.problem.kind === "diverged") removeMarks(dataDir);
+    if (verdict.problem.kind === "diverged") removeTakeoverMarkers(dataDir);
     throw new StoredMemberError(problemTextIn(directory, verdict.problem));
   }
   if (verdict.kind === "ignored") quarantineIgnored(directory, { logger });
@@ -62,9 +62,9 @@ export async function settleDirectory(
   repairOverlaidData(join(ownDirectoryIn(directory), "member"), logger);
   if (hasTakenOver(directory)) {
     // This also gives `member` back to a directory in which it was deleted to free the disk, so that it can be removed or replaced.
-    return tryToMark(directory, { logger });
+    return tryMarkTakeover(directory, { logger });
   }
-  if (contentsOf(directory) === "nothing") removeMarks(member);
+  if (contentsOf(directory) === "nothing") removeTakeoverMarkers(member);
   if (contentsOf(directory) === "quorate" && isEtcdDirectory(directory))
     logger.warn(
       "etcd has run in this directory, without the data of Quorate. What clients wrote to it is not in this cluster. To read those writes, move snap " +
@@ -76,7 +76,7 @@ export async function settleDirectory(
 }
 
 /** Writes the takeover markers, and only warns if that fails. A member must also start on a full disk, or if it may only read etcd's files. */
-export function tryToMark(directory: string, { logger }: Dependencies): void {
+export function tryMarkTakeover(directory: string, { logger }: Dependencies): void {
   try {
     markTakeover(directory, join(directory, INSIDE_ETCD));
   } catch (error) {
@@ -105,8 +105,8 @@ async function quarantineFormer(
   const newIdentity = contents === "quorate" ? await readIdentityFromData(member) : undefined;
   const quarantinePath = nextFormerPath(directory);
   if (hasTakenOver(directory)) {
-    const marker = takeoverMarkOf(dataDir);
-    if (marker !== undefined) removeMarks(member, [marker]);
+    const marker = expectedTakeoverMarker(dataDir);
+    if (marker !== undefined) removeTakeoverMarkers(member, [marker]);
     move(directory, dataDir, quarantinePath);
     logger.warn(
       `${why}, so the former data of this member are quarantined. Delete them when you need them no more`,
@@ -150,11 +150,11 @@ function quarantineIgnored(directory: string, { logger }: Dependencies): void {
 
 /** Brings quarantined data back into use if the `member` that they were taken over from is put back. That directory stands for all writes since the takeover too. */
 function restoreFromQuarantine(directory: string, { logger }: Dependencies): boolean {
-  const markers = marksIn(join(directory, "member"));
+  const markers = listTakeoverMarkers(join(directory, "member"));
   if (markers.length === 0) return false;
   const from = namesWithPrefix(directory, FORMER_PREFIX)
     .map((name) => join(directory, name))
-    .find((candidate) => markers.some((marker) => marker === takeoverMarkOf(candidate)));
+    .find((candidate) => markers.some((marker) => marker === expectedTakeoverMarker(candidate)));
   if (from === undefined) return false;
   assertNotInUse(from);
   const dataDir = join(directory, INSIDE_ETCD);

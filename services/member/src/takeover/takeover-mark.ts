@@ -9,17 +9,17 @@ import { readRecord } from "@quorate/member-folder";
 
 const PREFIX = "taken-over-";
 
-export function isMark(name: string): boolean {
+export function isTakeoverMarker(name: string): boolean {
   return name.startsWith(PREFIX);
 }
 
-export function marksIn(directory: string): string[] {
-  return existsSync(directory) ? readdirSync(directory).filter(isMark) : [];
+export function listTakeoverMarkers(directory: string): string[] {
+  return existsSync(directory) ? readdirSync(directory).filter(isTakeoverMarker) : [];
 }
 
 /** Returns the marker that `member` has if it belongs to Quorate's directory `dataDir`. */
-export function takeoverMarkOf(dataDir: string): string | undefined {
-  const [marker] = marksIn(dataDir);
+export function expectedTakeoverMarker(dataDir: string): string | undefined {
+  const [marker] = listTakeoverMarkers(dataDir);
   if (marker !== undefined) return marker;
   // With this name, a start that was killed between writing the two markers still recognizes the first one.
   const directoryId = readRecord(join(dataDir, "member")).directoryId;
@@ -28,7 +28,7 @@ export function takeoverMarkOf(dataDir: string): string | undefined {
 
 /** Writes both markers. That in `member` comes first, because a marker in `dataDir` alone means that `member` was replaced. */
 export function markTakeover(directory: string, dataDir: string): void {
-  const marker = takeoverMarkOf(dataDir) ?? PREFIX + randomUUID();
+  const marker = expectedTakeoverMarker(dataDir) ?? PREFIX + randomUUID();
   for (const parent of [join(directory, "member"), dataDir]) {
     if (existsSync(join(parent, marker))) continue;
     mkdirSync(join(parent, marker), { recursive: true, mode: 0o700 });
@@ -37,7 +37,7 @@ export function markTakeover(directory: string, dataDir: string): void {
   }
 }
 
-export function removeMarks(directory: string, markers = marksIn(directory)): void {
+export function removeTakeoverMarkers(directory: string, markers = listTakeoverMarkers(directory)): void {
   const present = markers.filter((marker) => existsSync(join(directory, marker)));
   for (const marker of present) rmSync(join(directory, marker), { recursive: true });
   if (present.length > 0) syncDirectory(directory);

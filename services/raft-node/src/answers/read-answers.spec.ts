@@ -1,6 +1,6 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
 import { NO_LEASE } from "@quorate/mvcc";
-import { etcdserverpb, withOfferMark } from "@quorate/protocol";
+import { etcdserverpb, withOfferRequest } from "@quorate/protocol";
 import type { LogIndex, Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type StateColumn } from "@quorate/state-machine";
 import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
@@ -100,7 +100,7 @@ describe("ReadAnswers", () => {
     const bytes = etcdserverpb.RangeRequest.encode({ ...ALL, limit: 2 }).finish();
     const marked = (worker: string): RawRead => ({
       kind: "slice",
-      bytes: withOfferMark(bytes, { worker, fromFront: false, withoutValue: "", isLeaving: false }),
+      bytes: withOfferRequest(bytes, { worker, fromFront: false, withoutValue: "", isLeaving: false }),
     });
     ask(1, marked("one"), marked("other"), lookup("k10"));
     expect(found(1)).toEqual(["k10,k11", "k12,k13", "k10"]);

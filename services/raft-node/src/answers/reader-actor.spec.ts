@@ -1,6 +1,6 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
 import { NO_LEASE } from "@quorate/mvcc";
-import { etcdserverpb, withOfferMark } from "@quorate/protocol";
+import { etcdserverpb, withOfferRequest } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type StateColumn, type StateView } from "@quorate/state-machine";
 import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
@@ -88,7 +88,7 @@ describe("ReaderActor", () => {
     const { ask, put } = build();
     put("a");
     const offer = { worker: "w", fromFront: false, withoutValue: "", isLeaving: false };
-    expect(ask({ ...all, bytes: withOfferMark(all.bytes, offer) })).toBeUndefined();
+    expect(ask({ ...all, bytes: withOfferRequest(all.bytes, offer) })).toBeUndefined();
   });
 
   it("reads again if an entry is applied meanwhile, and gives up after several attempts", () => {

@@ -1,5 +1,5 @@
 import type { Actor, ActorRef, Clock } from "@quorate/base";
-import { hasOfferMark } from "@quorate/protocol";
+import { hasOfferRequest } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import { isUnfinished, loadPosition, StateMachine, type StateView } from "@quorate/state-machine";
 import { decodeReadRequest, ResponseEncoder } from "@quorate/wire";
@@ -46,7 +46,7 @@ export class ReaderActor implements Actor<ReaderMessage> {
     const { reads, inParts } = decodeReadRequest(message.request);
     if (reads.some(({ kind }) => kind !== "slice" && kind !== "lease-access")) return;
     if (inParts === true) return; // only the applier sends parts
-    if (reads.some(({ bytes }) => hasOfferMark(bytes))) return; // only the applier knows the offers of jobs
+    if (reads.some(({ bytes }) => hasOfferRequest(bytes))) return; // only the applier knows the offers of jobs
     const readsLeases = reads.some(({ kind }) => kind === "lease-access");
     const report = this.dependencies.read((view) => this.#respond(view, message, readsLeases));
     if (report !== undefined) this.dependencies.reports.tell(report);

@@ -26,7 +26,7 @@ import { KEPT_IDLE_MS, KEPT_MS_MAX } from "../watch-feed/kept-history";
 import { AppliedState } from "../disk/applied-state";
 import { SnapshotHandler } from "../snapshots/snapshot-handler";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
-import { MemoryHoldMarks, NO_CRASHES } from "../../testing/applier-stand-ins";
+import { MemoryHoldMarkerStore, NO_CRASHES } from "../../testing/applier-stand-ins";
 import { BATCH_COST_MAX } from "./entry-applier";
 import { BackgroundPace } from "../disk/background-pace";
 import { ApplierActor } from "./applier-actor";
@@ -59,7 +59,7 @@ function build(place = new MemoryStateDisks<StateColumn>(STATE_COLUMNS), crashes
       firstResponseId: 1n,
       ...memory,
     },
-    { state, snapshots, marks: new MemoryHoldMarks(), crashes, ...shared },
+    { state, snapshots, holdMarkers: new MemoryHoldMarkerStore(), crashes, ...shared },
   );
   return { actor, reports, time, place, state, disk: place.disk };
 }

@@ -7,7 +7,7 @@ import { encodeReadResults, ResponseEncoder, type Result } from "@quorate/wire";
 import { reportResponseFailure } from "../answers/answer-failure";
 import type { ApplyCrashes } from "./apply-crashes";
 import { EntryApplier, type Applied, type ApplyMemory } from "./entry-applier";
-import type { HoldMarks } from "./hold-mark";
+import type { HoldMarkerStore } from "./hold-mark";
 import { ResultEncoder, type ResponseContext } from "../answers/answer-encoder";
 import { PartEncoder, type PartEncoderOptions } from "../answers/part-encoder";
 import type { BackgroundPace } from "../disk/background-pace";
@@ -45,7 +45,7 @@ export interface ApplierOptions extends ReadExecutorOptions, PartEncoderOptions,
 export interface ApplierDependencies {
   readonly state: AppliedState;
   readonly snapshots: SnapshotHandler;
-  readonly marks: HoldMarks;
+  readonly holdMarkers: HoldMarkerStore;
   readonly crashes: ApplyCrashes;
   readonly reports: ActorRef<ApplierReport>;
   readonly clock: Clock;

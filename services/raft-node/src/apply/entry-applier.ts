@@ -40,7 +40,7 @@ import { describeRequests, failingRequests } from "./failing-requests";
 import type { ApplyFailureReport, ApplyMessage } from "../messages/applier-messages";
 import { committedEntry, withVoided } from "./committed-entries";
 import { HeldEntry } from "./held-entry";
-import type { HoldMark, HoldMarks } from "./hold-mark";
+import type { HoldMarker, HoldMarkerStore } from "./hold-mark";
 import { isRequestFault } from "../disk/damage";
 
 /** A batch of entries that were applied together and are in the store now. */
@@ -67,7 +67,7 @@ export interface EntryApplierOptions extends ApplyMemory {
 
 export interface EntryApplierDependencies {
   readonly state: AppliedState;
-  readonly marks: HoldMarks;
+  readonly holdMarkers: HoldMarkerStore;
   readonly crashes: ApplyCrashes;
   readonly reports: ActorRef<ApplyFailureReport>;
   readonly applied: (applied: Applied) => void;
@@ -100,7 +100,7 @@ const NOTHING_DECIDED: VoidDecision = { index: 0, voided: new Set() };
 export class EntryApplier {
   #batch: KeyValueBatch<StateColumn>;
   readonly #steps: ApplySteps;
-  #holdMarker: HoldMark | undefined;
+  #holdMarker: HoldMarker | undefined;
   #heldEntry: HeldEntry | undefined;
   /** The decision of the log on the entry that is applied next. */
   #decision: VoidDecision | undefined;
@@ -117,7 +117,7 @@ export class EntryApplier {
         dependencies.written?.();
       },
     };
-    this.#holdMarker = dependencies.marks.read();
+    this.#holdMarker = dependencies.holdMarkers.read();
     this.durable(this.#appliedIndex);
   }
 
@@ -136,7 +136,7 @@ export class EntryApplier {
   /** Called when everything up to `index` survives a power loss, and so is never applied again. Removes a hold marker in that range. */
   durable(index: number): void {
     if (this.#holdMarker === undefined || this.#holdMarker.index > index) return;
-    this.dependencies.marks.clear();
+    this.dependencies.holdMarkers.clear();
     this.#holdMarker = undefined;
   }
 
@@ -267,7 +267,7 @@ export class EntryApplier {
   }
 
   #hold(message: ApplyMessage, error: Error | undefined): void {
-    const { state, marks, crashes, reports } = this.dependencies;
+    const { state, holdMarkers: marks, crashes, reports } = this.dependencies;
     const entry = this.#decodeEntry(message.entries[0]!);
     if (!(error instanceof CrashingEntryError)) crashes.survived();
     const failing = error === undefined ? [] : positionsToBlame(state, entry, error);

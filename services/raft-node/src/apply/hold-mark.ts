@@ -5,7 +5,7 @@ import { CorruptJsonError, readJsonFile, writeJsonFile } from "@quorate/storage"
 import * as z from "zod";
 
 /** A durable record of the entry that this member has reported as one that it can't apply, with the attempt number of its last report. */
-export interface HoldMark {
+export interface HoldMarker {
   readonly index: number;
   readonly attempt: number;
   /** See `ApplyReport`. Never changes back to false. */
@@ -13,10 +13,10 @@ export interface HoldMark {
 }
 
 /** Stores the hold marker. A member that has reported an entry must not try it again before the log allows it, not even after a restart or on another state. Because of the report the other members may have voided the entry. */
-export interface HoldMarks {
-  read(): HoldMark | undefined;
+export interface HoldMarkerStore {
+  read(): HoldMarker | undefined;
   /** Writes the marker. It is durable when this returns. */
-  write(marker: HoldMark): void;
+  write(marker: HoldMarker): void;
   clear(): void;
 }
 
@@ -27,7 +27,7 @@ const HOLD_JSON = {
 };
 
 /** Keeps the hold marker in a file of the data directory, beside the databases. */
-export class FileHoldMarks implements HoldMarks {
+export class FileHoldMarkerStore implements HoldMarkerStore {
   readonly #path: string;
 
   constructor(directory: string) {
@@ -35,7 +35,7 @@ export class FileHoldMarks implements HoldMarks {
   }
 
   /** @throws {SyntaxError} The file is corrupt. Ignoring it could apply requests that the other members have voided. */
-  read(): HoldMark | undefined {
+  read(): HoldMarker | undefined {
     try {
       return readJsonFile(this.#path, HOLD_JSON);
     } catch (error) {
@@ -45,7 +45,7 @@ export class FileHoldMarks implements HoldMarks {
     }
   }
 
-  write(marker: HoldMark): void {
+  write(marker: HoldMarker): void {
     writeJsonFile(this.#path, HOLD_JSON, marker);
   }
 

@@ -1,5 +1,5 @@
 import { utf8 } from "@quorate/base";
-import { encodeAlarmRequest, etcdserverpb, withMarginMark } from "@quorate/protocol";
+import { encodeAlarmRequest, etcdserverpb, withQuotaMarginFlag } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import type { Alarm } from "@quorate/state-machine";
 import {
@@ -14,7 +14,7 @@ import { QuotaMargin } from "./quota-margin";
 const ALARM: Alarm = { type: "no-space", memberId: 7n };
 const TXN = etcdserverpb.TxnRequest.encode({ success: [{ requestPut: { key: utf8("k") } }] }).finish();
 const plain: RawCommand = { kind: "txn", bytes: TXN };
-const marked: RawCommand = { kind: "txn", bytes: withMarginMark(TXN) };
+const marked: RawCommand = { kind: "txn", bytes: withQuotaMarginFlag(TXN) };
 const disarm: RawCommand = { kind: "alarm", bytes: encodeAlarmRequest({ action: "deactivate", ...ALARM }) };
 const WRAPPED = ["deactivate", "txn", "activate"];
 

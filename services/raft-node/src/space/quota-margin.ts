@@ -1,4 +1,4 @@
-import { encodeAlarmRequest, hasMarginMark, tryDecode } from "@quorate/protocol";
+import { encodeAlarmRequest, hasQuotaMarginFlag, tryDecode } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import type { Alarm, AlarmRequest, StoreCondition } from "@quorate/state-machine";
 import { decodeNodeResponse, decodeRawCommandBatch, encodeCommandBatch, type RawCommand } from "@quorate/wire";
@@ -61,7 +61,7 @@ export class QuotaMargin {
 }
 
 function mayUseMargin({ kind, bytes }: RawCommand): boolean {
-  return (kind === "txn" || kind === "lease-grant") && hasMarginMark(bytes);
+  return (kind === "txn" || kind === "lease-grant") && hasQuotaMarginFlag(bytes);
 }
 
 /** Returns an entry that deactivates the alarms around each request that may use the margin. It has no trace contexts, because these name commands by their positions. */

@@ -1,7 +1,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { markStop, takeSilentMs } from "./stop-mark";
+import { writeStopMarker, takeSilentMs } from "./stop-mark";
 
 describe("the mark of an orderly stop", () => {
   let directory: string;
@@ -19,7 +19,7 @@ describe("the mark of an orderly stop", () => {
   afterEach(() => rmSync(directory, { recursive: true }));
 
   it("tells once how long the member has been silent", async () => {
-    await markStop(directory);
+    await writeStopMarker(directory);
     change({ at: sinceBootMs() - 5000 });
     expect(takeSilentMs(directory)).toBeGreaterThanOrEqual(5000);
     expect(takeSilentMs(directory)).toBe(0);
@@ -31,13 +31,13 @@ describe("the mark of an orderly stop", () => {
     ["the future", { at: Number.MAX_SAFE_INTEGER }],
     ["no time", { at: null, boot: undefined }],
   ])("tells nothing if it comes from %s", async (_what, fields) => {
-    await markStop(directory);
+    await writeStopMarker(directory);
     change(fields);
     expect(takeSilentMs(directory)).toBe(0);
   });
 
   it("is not needed", async () => {
-    await markStop(join(directory, "gone"));
+    await writeStopMarker(join(directory, "gone"));
     expect(takeSilentMs(join(directory, "gone"))).toBe(0);
     writeFileSync(join(directory, "stopped.json"), "{");
     expect(takeSilentMs(directory)).toBe(0);

@@ -13,7 +13,7 @@ const STOP_FILE = "stopped.json";
 const STOP_JSON = { format: 1, schema: z.object({ boot: z.string(), at: z.number() }) };
 
 /** Records that this member gets no messages from a leader from now on. Errors are ignored: without the marker, the member only starts a little later. */
-export async function markStop(directory: string): Promise<void> {
+export async function writeStopMarker(directory: string): Promise<void> {
   const boot = bootId();
   if (boot === undefined) return;
   try {

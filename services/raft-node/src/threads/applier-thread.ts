@@ -6,7 +6,7 @@ import { ApplierActor, type ApplierOptions } from "../apply/applier-actor";
 import { FileApplyCrashes } from "../apply/apply-crashes";
 import { BackgroundPace } from "../disk/background-pace";
 import { mayHaveAppliedUpTo } from "../apply/boot-mark";
-import { FileHoldMarks } from "../apply/hold-mark";
+import { FileHoldMarkerStore } from "../apply/hold-mark";
 import { ThreadMeters } from "../meters/thread-meters";
 import { openAppliedState, type StateMemory } from "../disk/open-applied-state";
 import { SnapshotHandler } from "../snapshots/snapshot-handler";
@@ -57,7 +57,7 @@ void runThread(APPLIER_CODECS, async (data: ApplierThreadData, owner, keeper) =>
     {
       state,
       snapshots,
-      marks: new FileHoldMarks(directory),
+      holdMarkers: new FileHoldMarkerStore(directory),
       crashes: new FileApplyCrashes(directory, state.stateMachine.position.index),
       reports,
       clock: systemClock,

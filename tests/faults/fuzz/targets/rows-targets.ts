@@ -31,7 +31,7 @@ import {
   encodeTrailer,
 } from "../../../../services/quorate/src/admin/export/export-format";
 import { ZodError } from "zod";
-import { explainFence, markOf } from "@quorate/member-folder";
+import { explainFence, parseFenceMarker } from "@quorate/member-folder";
 import { fuzzTarget, type FuzzTarget } from "../engine/fuzz-target";
 
 const identity = {
@@ -240,7 +240,7 @@ export const rowsTargets: readonly FuzzTarget[] = [
   fuzzTarget({
     name: "fence-mark",
     decode: (input) => {
-      const mark = markOf(textOf(input));
+      const mark = parseFenceMarker(textOf(input));
       // An operator relies on this file. It must not look better than it is.
       if (explainFence("data", mark).includes("undefined")) throw new Error("It tells half of a mark");
       if (mark.part !== "state" && mark.part !== "log")

@@ -23,7 +23,7 @@
  */
 import { Deque, type Clock } from "@quorate/base";
 import { durationText } from "@quorate/inspection";
-import { hasMarginMark, isUser, shareOfSender, type Share } from "@quorate/protocol";
+import { hasQuotaMarginFlag, isUser, shareOfSender, type Share } from "@quorate/protocol";
 import { isHistoryToBlame, reserveBytesOf } from "@quorate/wire";
 import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
@@ -86,7 +86,7 @@ export class HistoryGuard {
     const { room: space } = this.routing.tracker;
     if (space === undefined) return undefined;
     // The store is full already. The leader decides how far the workers of a queue may go beyond the quota.
-    if (space.freeBytes === 0 && hasMarginMark(call.bytes)) return undefined;
+    if (space.freeBytes === 0 && hasQuotaMarginFlag(call.bytes)) return undefined;
     this.#forgetReportedWrites(space, call.startedAt);
     const bytes = estimateStoredBytes(call.bytes.length);
     const historyBytes = space.historyBytes + this.#pendingBytes;

@@ -1,6 +1,6 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import { KEY_BYTES_MAX } from "@quorate/mvcc";
-import { etcdserverpb, withOfferMark } from "@quorate/protocol";
+import { etcdserverpb, withOfferRequest } from "@quorate/protocol";
 import { statusOf } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import { testGateway } from "../../../testing/test-gateway";
@@ -50,7 +50,7 @@ describe("KvApi", () => {
     const offer = { worker: "w", fromFront: false, withoutValue: "", isLeaving: false };
     for (const limit of [1, 10, 128]) {
       const range = etcdserverpb.RangeRequest.encode({ key: utf8("k"), rangeEnd: utf8("l"), limit }).finish();
-      gateway.kv.range(withOfferMark(range, offer), CONTEXT, () => undefined);
+      gateway.kv.range(withOfferRequest(range, offer), CONTEXT, () => undefined);
       time.advance(10);
     }
     expect(nodes.map(({ reads }) => reads.map(({ serializable }) => serializable))).toEqual([
@@ -69,7 +69,7 @@ describe("KvApi", () => {
       time.advance(1000);
       const offer = { worker: "w", fromFront: false, withoutValue: "", isLeaving: false };
       const range = etcdserverpb.RangeRequest.encode({ key: utf8("k"), rangeEnd: utf8("l"), ...fields });
-      gateway.kv.range(withOfferMark(range.finish(), offer), CONTEXT, () => undefined);
+      gateway.kv.range(withOfferRequest(range.finish(), offer), CONTEXT, () => undefined);
       time.advance(10);
       expect(nodes[0].reads).toMatchObject([{ serializable: false, length: "long" }]);
     },

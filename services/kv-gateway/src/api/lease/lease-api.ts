@@ -1,6 +1,6 @@
 import type { ActorRef } from "@quorate/base";
 import { LEASE_TTL_SECONDS_MAX, leaseTtlSecondsMin, NO_LEASE, type LeaseId } from "@quorate/lease";
-import { decodeMessage, etcdserverpb, hasMarginMark, withMarginMark } from "@quorate/protocol";
+import { decodeMessage, etcdserverpb, hasQuotaMarginFlag, withQuotaMarginFlag } from "@quorate/protocol";
 import {
   decodeLeaseGrantRequest,
   decodeLeaseKeepAliveRequest,
@@ -54,7 +54,7 @@ export class LeaseApi {
       const grant = encodeLeaseGrantRequest({ id, ttlSeconds });
       const call = calls.begin(
         "lease-grant",
-        hasMarginMark(bytes) ? withMarginMark(grant) : grant,
+        hasQuotaMarginFlag(bytes) ? withQuotaMarginFlag(grant) : grant,
         context,
         done,
       );

@@ -1,7 +1,7 @@
 import { rm } from "node:fs/promises";
 import { highestRevisionIn } from "@quorate/backup";
 import type { Flags, Identity, MemberRecord } from "@quorate/lifecycle";
-import { lineageMarkOf } from "@quorate/lineage";
+import { deriveLineageMark } from "@quorate/lineage";
 import { foundedClusterId } from "@quorate/member-folder";
 import type { Logger } from "@quorate/telemetry";
 import type { GivenNodeOptions } from "../../options";
@@ -26,7 +26,7 @@ export async function stageInitialBackup(
   const members = options.initialCluster.map((initialMember) => ({ peerUrls: [], ...initialMember }));
   // Initial members with another backup or other directories get another cluster id, so their logs never mix with this one. If the flags give the id, the cluster's nonce does that, which comes from `source`.
   const clusterId = givenIds?.clusterId ?? foundedClusterId([agreement!.clusterId], new Map([[0n, id]]));
-  const source = givenIds === undefined ? id : `${id} ${lineageMarkOf(agreement!.directories)}`;
+  const source = givenIds === undefined ? id : `${id} ${deriveLineageMark(agreement!.directories)}`;
   const memberId = givenIds?.memberId ?? members.find((initialMember) => initialMember.name === name)!.id;
   const identity: Identity = { name, memberId, clusterId, cluster, peers, origin: "founder", hasRun: true };
   await using backup = await openBackup(location, (text) => logger.warn(text));

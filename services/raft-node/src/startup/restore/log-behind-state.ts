@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import { ACTIVE_RECORD, type Agreement } from "@quorate/lifecycle";
-import { lineageMarkOf } from "@quorate/lineage";
+import { deriveLineageMark } from "@quorate/lineage";
 import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, writeRecord } from "@quorate/member-folder";
 import type { Configuration, LogIndex, Term, MemberId } from "@quorate/raft";
 import { SlottedAnchor, type LogIdentity } from "@quorate/storage";
@@ -64,7 +64,7 @@ export async function continueCluster(directory: string, continued: ContinuedClu
   const identity = { clusterId, clusterName: cluster, memberId, memberName, directoryId };
   await createLogBehindState(directory, { identity, configuration, at, seed });
   // etcd gives a restored cluster its former id again.
-  const lineage = { clusterId, mark: lineageMarkOf(directories), ancestors: [] };
+  const lineage = { clusterId, mark: deriveLineageMark(directories), ancestors: [] };
   writeRecord(directory, { ...ACTIVE_RECORD, directoryId, agreement: { clusterId, directories }, lineage });
   syncDirectory(directory);
 }
