@@ -215,7 +215,7 @@ describe("a client's wait", () => {
     const progress = new Progress();
     for (now of [-1, 5000, 30_000]) {
       const lock = new AbortController();
-      progress.hold(`the lock at ${now}`, { lost: lock.signal });
+      progress.trackLoss(`the lock at ${now}`, { lost: lock.signal });
       lock.abort();
     }
     expect(judgeSingleFailure([new Part("a")], progress.losses, WHOLE, FAULT).findings).toEqual([

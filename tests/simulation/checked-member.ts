@@ -20,6 +20,6 @@ export interface CheckedMember {
   readonly isRepairing: boolean;
   readonly campaign: Campaign | undefined;
   readonly logEnd: EntryId;
-  holds(entry: EntryId): boolean;
+  hasEntry(entry: EntryId): boolean;
   mayHaveVoted(candidate: MemberId, term: number): boolean;
 }

@@ -49,7 +49,7 @@ export class CommitChecker {
     if (entry.index <= this.#newest.index) return;
     this.#newest = entry;
     const what = `${member.name} commits entry ${entry.index}`;
-    const hasEntry = (id: MemberId): boolean => this.memberOf(id)?.holds(entry) === true;
+    const hasEntry = (id: MemberId): boolean => this.memberOf(id)?.hasEntry(entry) === true;
     const countedIn = this.#configurations.find((configuration) => this.#isQuorumOf(configuration, hasEntry));
     if (countedIn === undefined) throw new HistoryViolation(`${what}, which no quorum has on its disks`);
     const rival = [...countedIn.incoming, ...countedIn.outgoing].find(
@@ -72,7 +72,7 @@ export class CommitChecker {
   leads(member: CheckedMember, term: number): void {
     if (member.isRepairing)
       throw new HistoryViolation(`${member.name} leads although its log has lost entries`);
-    if (this.#newest.term < term && !member.holds(this.#newest))
+    if (this.#newest.term < term && !member.hasEntry(this.#newest))
       throw new HistoryViolation(`${member.name} leads term ${term} without entry ${this.#newest.index}`);
     const voted = (id: MemberId): boolean => this.memberOf(id)?.mayHaveVoted(member.id, term) === true;
     if (!this.isQuorum(voted))

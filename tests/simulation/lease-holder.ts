@@ -3,7 +3,7 @@ import { encodeLeaseGrantRequest } from "@quorate/wire";
 import type { LeaseId } from "@quorate/lease";
 import { etcdserverpb, saturatingNumber, wireId } from "@quorate/protocol";
 import type { Operation } from "../consistency/checkers/history";
-import type { HeldLease } from "../consistency/checkers/leases";
+import type { RecordedLease } from "../consistency/checkers/leases";
 import { HistoryViolation } from "../consistency/checkers/violation";
 import { encodeStoreRequest } from "../consistency/workloads/store-messages";
 import { outcomeOf } from "./simulated-client";
@@ -15,7 +15,7 @@ import type { SimulatedGateway } from "./simulated-gateway";
  */
 export class LeaseHolder {
   readonly operations: Operation[] = [];
-  readonly leases: HeldLease[] = [];
+  readonly leases: RecordedLease[] = [];
   #stopped = false;
 
   constructor(
@@ -51,7 +51,7 @@ export class LeaseHolder {
     const id = BigInt(this.options.number * 100_000 + this.leases.length + 1) as LeaseId;
     const ttlSeconds = randomInteger(prng, 2, 4);
     const calledAt = time.now();
-    const lease: HeldLease = {
+    const lease: RecordedLease = {
       id: id.toString(16),
       ttlMs: (ttlSeconds * 1000) / this.options.clockRateMax,
       acknowledged: [],
@@ -66,7 +66,7 @@ export class LeaseHolder {
     });
   }
 
-  #attach(lease: HeldLease, missing: number): void {
+  #attach(lease: RecordedLease, missing: number): void {
     if (missing === 0) return this.#renewLater(lease, randomInteger(this.dependencies.prng, 0, 6));
     const { time, gateway } = this.dependencies;
     const key = `lease/${lease.id}/${missing}`;
@@ -92,7 +92,7 @@ export class LeaseHolder {
     });
   }
 
-  #renewLater(lease: HeldLease, times: number): void {
+  #renewLater(lease: RecordedLease, times: number): void {
     const { time } = this.dependencies;
     if (times === 0 || this.#stopped) return this.#revokeOrAbandon(lease);
     time.setTimer(lease.ttlMs / 3, () => {
@@ -112,7 +112,7 @@ export class LeaseHolder {
     });
   }
 
-  #revokeOrAbandon(lease: HeldLease): void {
+  #revokeOrAbandon(lease: RecordedLease): void {
     const { time, prng, gateway } = this.dependencies;
     if (randomChance(prng, 0.7)) return this.start();
     lease.revokedAt = time.now();
@@ -120,7 +120,7 @@ export class LeaseHolder {
     gateway.write({ kind: "lease-revoke", bytes: request }, () => this.start());
   }
 
-  #checkMayHaveExpired(lease: HeldLease, what: string): void {
+  #checkMayHaveExpired(lease: RecordedLease, what: string): void {
     const now = this.dependencies.time.now();
     const aliveUntil = Math.max(...lease.acknowledged) + lease.ttlMs;
     if (now < aliveUntil && lease.revokedAt > now)
@@ -128,6 +128,6 @@ export class LeaseHolder {
   }
 }
 
-function parseLeaseId({ id }: HeldLease): LeaseId {
+function parseLeaseId({ id }: RecordedLease): LeaseId {
   return BigInt(`0x${id}`) as LeaseId;
 }

@@ -3,7 +3,7 @@ import type { LeaseId } from "@quorate/lease";
 import { etcdserverpb, wireId } from "@quorate/protocol";
 import { encodeLeaseGrantRequest } from "@quorate/wire";
 import type { Operation, PutStep } from "../consistency/checkers/history";
-import type { HeldLease } from "../consistency/checkers/leases";
+import type { RecordedLease } from "../consistency/checkers/leases";
 import { HistoryViolation } from "../consistency/checkers/violation";
 import { encodeStoreRequest } from "../consistency/workloads/store-messages";
 import { outcomeOf } from "./simulated-client";
@@ -20,7 +20,7 @@ const END_AFTER_MS = { min: TTL_SECONDS * 1000 - 50, max: TTL_SECONDS * 1000 + 3
  */
 export class LeaseRegranter {
   readonly operations: Operation[] = [];
-  readonly leases: HeldLease[] = [];
+  readonly leases: RecordedLease[] = [];
   /** Changed after a call with an unknown outcome, because that call may still take effect. */
   #id: LeaseId;
   /** True while the outcome of the last revocation is unknown. */
@@ -58,7 +58,7 @@ export class LeaseRegranter {
   #grant(): void {
     if (this.#stopped) return;
     const { time, gateway } = this.dependencies;
-    const lease: HeldLease = {
+    const lease: RecordedLease = {
       id: this.#id.toString(16),
       ttlMs: (TTL_SECONDS * 1000) / this.options.clockRateMax,
       acknowledged: [],
@@ -77,7 +77,7 @@ export class LeaseRegranter {
     });
   }
 
-  #attach(lease: HeldLease): void {
+  #attach(lease: RecordedLease): void {
     const name = `${this.number}.${this.leases.length}`;
     const attachedKey = `lease/${name}`;
     const detachedKey = `freed/${name}`;
@@ -113,7 +113,7 @@ export class LeaseRegranter {
     });
   }
 
-  #endLater(lease: HeldLease): void {
+  #endLater(lease: RecordedLease): void {
     const { time, prng, gateway } = this.dependencies;
     const endAt = lease.acknowledged[0]! + randomInteger(prng, END_AFTER_MS.min, END_AFTER_MS.max);
     time.setTimer(Math.max(0, endAt - time.now()), () => {

@@ -30,7 +30,7 @@ interface Leadership {
   seenAt: number;
 }
 
-type Leader = Pick<CheckedMember, "id" | "name" | "node" | "state" | "holds">;
+type Leader = Pick<CheckedMember, "id" | "name" | "node" | "state" | "hasEntry">;
 
 /**
  * Checks that a leader needs a quorum for its decisions. It may answer a read or a lease request only after a quorum
@@ -161,7 +161,7 @@ export class QuorumChecker {
     const { clusterId } = member.node!.status();
     return this.dependencies.commits.isQuorum((other) =>
       other === member.id
-        ? member.holds(entry)
+        ? member.hasEntry(entry)
         : this.#matches.match(clusterId, member.id, other, entry.term) >= entry.index,
     );
   }

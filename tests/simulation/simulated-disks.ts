@@ -101,7 +101,7 @@ export class SimulatedDisks {
   }
 
   /** The log as a crash would leave it. */
-  get log(): Pick<MemoryLogDisk, "end" | "hardState" | "holds"> {
+  get log(): Pick<MemoryLogDisk, "end" | "hardState" | "hasEntry"> {
     return this.#log;
   }
 

@@ -198,8 +198,8 @@ export class SimulatedMember implements CheckedMember {
   }
 
   /** True if its log holds `entry` durably, or has lost it and will repair that. */
-  holds(entry: EntryId): boolean {
-    return this.disks.log.holds(entry) || (this.isRepairing && isAtLeast(this.#durability.end, entry));
+  hasEntry(entry: EntryId): boolean {
+    return this.disks.log.hasEntry(entry) || (this.isRepairing && isAtLeast(this.#durability.end, entry));
   }
 
   /**

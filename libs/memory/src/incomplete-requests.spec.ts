@@ -6,7 +6,7 @@ describe("IncompleteRequests", () => {
     const requests = new IncompleteRequests({ bytesMax: 100, timeoutMs: 1000 }, new VirtualTime());
     const refused: string[] = [];
     for (const name of ["slow", "flood 1", "flood 2", "flood 3", "flood 4"])
-      requests.hold({ host: name.split(" ")[0], giveUp: () => refused.push(name) }, 30);
+      requests.track({ host: name.split(" ")[0], giveUp: () => refused.push(name) }, 30);
     expect(refused).toEqual(["flood 1", "flood 2"]);
   });
 
@@ -32,25 +32,25 @@ describe("IncompleteRequests", () => {
 
   it("gives up the oldest when they are too large together", () => {
     const [a, b, c] = [request("a"), request("b"), request("c")];
-    requests.hold(a, 40);
-    requests.hold(b, 40);
-    requests.hold(a, 60);
+    requests.track(a, 40);
+    requests.track(b, 40);
+    requests.track(a, 60);
     expect(given).toEqual([]);
-    requests.hold(c, 40);
+    requests.track(c, 40);
     expect(given).toEqual(["a too-many"]);
     requests.release(b);
-    requests.hold(request("d"), 60);
+    requests.track(request("d"), 60);
     expect([given, reached]).toEqual([["a too-many"], ["incomplete-requests"]]);
   });
 
   it("gives up each one after its own time, counted from its first part", () => {
     const [a, b, c] = [request("a"), request("b"), request("c")];
-    requests.hold(a, 1);
+    requests.track(a, 1);
     time.advance(500);
-    requests.hold(b, 1);
-    requests.hold(c, 1);
+    requests.track(b, 1);
+    requests.track(c, 1);
     time.advance(400);
-    requests.hold(a, 2);
+    requests.track(a, 2);
     requests.release(c);
     time.advance(99);
     expect(given).toEqual([]);
@@ -58,7 +58,7 @@ describe("IncompleteRequests", () => {
     expect(given).toEqual(["a too-late"]);
     time.advance(500);
     expect(given).toEqual(["a too-late", "b too-late"]);
-    requests.hold(c, 1);
+    requests.track(c, 1);
     time.advance(1000);
     expect([given.at(-1), reached]).toEqual(["c too-late", Array(3).fill("body-time")]);
   });
@@ -67,11 +67,11 @@ describe("IncompleteRequests", () => {
     const slow = request("slow");
     const large = new IncompleteRequests({ bytesMax: 1 << 30, timeoutMs: 1000 }, time);
     for (let bytes = 0; bytes <= 10 * PROGRESS_BYTES; bytes += PROGRESS_BYTES) {
-      large.hold(slow, bytes);
+      large.track(slow, bytes);
       time.advance(999);
     }
     expect(given).toEqual([]);
-    large.hold(slow, 11 * PROGRESS_BYTES - 1);
+    large.track(slow, 11 * PROGRESS_BYTES - 1);
     time.advance(1);
     expect(given).toEqual(["slow too-late"]);
   });

@@ -44,7 +44,7 @@ export const INCOMPLETE_REQUESTS: IncompleteRequestsOptions = {
 /** The incomplete requests of one host. */
 interface HostRequests {
   /** The requests, ordered by the time of their last progress, oldest first. */
-  readonly held: Map<IncompleteRequest, Progress>;
+  readonly requests: Map<IncompleteRequest, Progress>;
   bytes: number;
 }
 
@@ -75,15 +75,15 @@ export class IncompleteRequests {
    *
    * @param bytes The total size that has arrived so far.
    */
-  hold(request: IncompleteRequest, bytes: number): void {
-    const host = this.#hosts.getOrInsertComputed(request.host, () => ({ held: new Map(), bytes: 0 }));
+  track(request: IncompleteRequest, bytes: number): void {
+    const host = this.#hosts.getOrInsertComputed(request.host, () => ({ requests: new Map(), bytes: 0 }));
     const previous = this.#requests.get(request);
     const addedBytes = bytes - (previous?.bytes ?? 0);
     this.#bytes += addedBytes;
     host.bytes += addedBytes;
     const lacksProgress = previous !== undefined && bytes - previous.bytesThen < PROGRESS_BYTES;
     const progress = lacksProgress ? { ...previous, bytes } : { bytes, since: this.clock.now(), bytesThen: bytes };
-    for (const requests of [this.#requests, host.held]) {
+    for (const requests of [this.#requests, host.requests]) {
       if (!lacksProgress) requests.delete(request);
       requests.set(request, progress);
     }
@@ -98,10 +98,10 @@ export class IncompleteRequests {
     if (progress === undefined) return;
     const host = this.#hosts.get(request.host)!;
     this.#requests.delete(request);
-    host.held.delete(request);
+    host.requests.delete(request);
     this.#bytes -= progress.bytes;
     host.bytes -= progress.bytes;
-    if (host.held.size === 0) this.#hosts.delete(request.host);
+    if (host.requests.size === 0) this.#hosts.delete(request.host);
     if (this.#requests.size > 0) return;
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -110,9 +110,9 @@ export class IncompleteRequests {
   /** Picks the request to refuse. It skips requests that are well ahead and still growing. Otherwise a flood would let none finish. */
   #pickVictim(): IncompleteRequest {
     const host = [...this.#hosts.values()].reduce((largest, other) => (other.bytes > largest.bytes ? other : largest));
-    const aheadBytes = Math.max(PROGRESS_BYTES, (AHEAD_FACTOR * host.bytes) / host.held.size);
+    const aheadBytes = Math.max(PROGRESS_BYTES, (AHEAD_FACTOR * host.bytes) / host.requests.size);
     const now = this.clock.now();
-    for (const [request, { bytes, since }] of host.held)
+    for (const [request, { bytes, since }] of host.requests)
       if (bytes <= aheadBytes || now - since > GROWING_MS) return request;
     throw new RangeError("Not all requests can be above their average");
   }

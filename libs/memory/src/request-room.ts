@@ -11,7 +11,7 @@ import type { MemoryPressure } from "./memory-pressure";
 export function requestRoom(incomplete: IncompleteRequests, memory: MemoryPressure): RequestRoom {
   return {
     hold(request, bytes, addedBytes) {
-      if (memory.isShort) incomplete.hold(request, bytes);
+      if (memory.isShort) incomplete.track(request, bytes);
       else memory.took(addedBytes);
     },
     release: (request) => incomplete.release(request),

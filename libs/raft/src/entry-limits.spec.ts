@@ -12,7 +12,7 @@ function leaderWith(bytes: number): { readonly leader: LoneMember; readonly size
   leader.acknowledge(2, 1);
   leader.clear();
   const sizes = [SMALL, bytes, SMALL];
-  leader.holdsApplies = true;
+  leader.defersApplies = true;
   leader.step(
     ...sizes.map((size, at) => ({
       kind: "propose" as const,

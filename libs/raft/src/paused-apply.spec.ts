@@ -6,7 +6,7 @@ const log = logOf([1, 1, 1, 1]);
 
 function follower(applyBytesMax?: number): LoneMember {
   const lone = new LoneMember({ log, commit: 0, term: 1, ...(applyBytesMax && { applyBytesMax }) });
-  lone.holdsApplies = true;
+  lone.defersApplies = true;
   return lone;
 }
 
@@ -110,7 +110,7 @@ describe("a member that can't apply an entry", () => {
     (changes, readUpTo, last, may) => {
       const configured = log.map((entry) => ({ ...entry, type: entry.index < 4 ? "configuration" : last }));
       const lone = new LoneMember({ log: configured, commit: 0, term: 1 });
-      lone.holdsApplies = true;
+      lone.defersApplies = true;
       lone.receive(2, append(configured, 3, 3, { term: 1, commit: 3 }));
       lone.step(paused(readUpTo, changes));
       expect(lone.tickUntilCampaign() < Infinity).toBe(may);
@@ -125,7 +125,7 @@ describe("a member that is asked to take over before it has applied a change", (
   ])("and applies it after %i ticks, is a %s", (ticks, role) => {
     const changes = log.map((entry) => ({ ...entry, type: "configuration" as const }));
     const lone = new LoneMember({ log: changes.slice(0, 1), commit: 0, term: 1 });
-    lone.holdsApplies = true;
+    lone.defersApplies = true;
     const beat = () => lone.receive(2, append(changes, 1, 1, { term: 1, commit: 1 }));
     beat();
     lone.receive(2, { kind: "timeout-now", term: term(1) });

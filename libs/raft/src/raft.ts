@@ -112,7 +112,7 @@ export class Raft {
         this.#incomingSnapshot.request();
         break;
       case "applied-durably":
-        this.#compaction.appliedDurably(input.index, this.#role.compactionHold, input.stateBytes ?? 0);
+        this.#compaction.appliedDurably(input.index, this.#role.logRetention, input.stateBytes ?? 0);
         break;
       case "compacted":
         this.#member.log.compactTo(input.at, input.chain);

@@ -44,8 +44,8 @@ export const at = (index: number): LogIndex => index as LogIndex;
 export class LoneMember {
   readonly raft: Raft;
   /** True: writes complete only when the test calls `persist`, and entries are applied only on `apply`. */
-  holdsWrites = false;
-  holdsApplies = false;
+  defersWrites = false;
+  defersApplies = false;
   #writes: number[] = [];
   #applies: (readonly Entry[])[] = [];
   #effects: RaftEffect[] = [];
@@ -203,7 +203,7 @@ export class LoneMember {
       if (effect.kind === "persist") this.#writes.push(effect.id);
       if (effect.kind === "apply") this.#applies.push(effect.entries);
     }
-    if (!this.holdsWrites && this.#writes.length > 0) this.persist();
-    if (!this.holdsApplies && this.#applies.length > 0) this.apply();
+    if (!this.defersWrites && this.#writes.length > 0) this.persist();
+    if (!this.defersApplies && this.#applies.length > 0) this.apply();
   }
 }

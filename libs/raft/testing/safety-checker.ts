@@ -239,7 +239,7 @@ export class SafetyChecker {
   ): void {
     const entry = this.logOf(member)[index - 1]!;
     this.#committed.push({ entry, term });
-    const holders = members.filter(({ disk }) => disk.holds(index, entry.chain)).map(({ id }) => id);
+    const holders = members.filter(({ disk }) => disk.hasEntry(index, entry.chain)).map(({ id }) => id);
     if (!isQuorum(configuration, holders, this.claims))
       this.breach("committed is durable on a quorum", `${index}@${entry.term} is on ${holders.length} disks`);
   }

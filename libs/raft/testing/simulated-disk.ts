@@ -84,7 +84,7 @@ export class SimulatedDisk {
    * True if the disk holds an entry with this history, has compacted it, or has lost it but will get it back before it
    * acts on it.
    */
-  holds(index: LogIndex, chain: number): boolean {
+  hasEntry(index: LogIndex, chain: number): boolean {
     const isLost = this.#lost.some((entry) => entry.index === index && entry.chain === chain);
     return isLost || index <= this.#compacted.index || this.#entries[this.#positionOf(index)]?.chain === chain;
   }

@@ -63,7 +63,7 @@ export class SimulatedMember {
   }
 
   /** True if the member waits at an entry that it can't apply. */
-  get isHeld(): boolean {
+  get isBlocked(): boolean {
     return this.#changesRead !== undefined;
   }
 
@@ -74,7 +74,7 @@ export class SimulatedMember {
 
   cure(): void {
     this.#failsFrom = Infinity;
-    if (!this.isHeld) return;
+    if (!this.isBlocked) return;
     this.#changesRead = undefined;
     this.applies.drain();
     this.step({ kind: "apply-resumed" });

@@ -25,7 +25,7 @@ export interface StateSourceOptions {
 export type WantedRows = Pick<StateChunksOptions, "since" | "sinceIndex">;
 
 /** An open view of a member's state. Must be closed. */
-export interface HeldState extends Disposable {
+export interface OpenStateView extends Disposable {
   /** The member's status just before the view was opened. */
   readonly member: NodeStatus;
   readonly chunks: StateChunks;
@@ -94,7 +94,7 @@ export class StateSource {
     filter: WantedRows,
     appliedIndex = 0,
     bytesPerSecondMax = this.options.bytesPerSecondMax,
-  ): Promise<HeldState> {
+  ): Promise<OpenStateView> {
     const reasons: string[] = [];
     let isBusy = false;
     for (const member of readableMembers(members, appliedIndex)) {

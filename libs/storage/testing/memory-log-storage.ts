@@ -45,7 +45,7 @@ export class MemoryLogDisk extends MemoryDisk<LogColumn> {
   }
 
   /** True if `entry` is in the log or was already removed. */
-  holds({ term, index }: EntryId): boolean {
+  hasEntry({ term, index }: EntryId): boolean {
     if (index <= this.#compacted.index) return true;
     return ENTRY_COLUMNS.some((column) => this.#row(column, entryKey(index), entryOf)?.term === term);
   }

@@ -6,7 +6,7 @@ function log() {
   const repeats = new RepeatedLines(time);
   const lines: string[] = [];
   const write = (line: string, warning?: string): void => {
-    if (!repeats.holdsBack(line, warning, (count) => lines.push(`${line} ×${count}`))) lines.push(line);
+    if (!repeats.shouldSuppress(line, warning, (count) => lines.push(`${line} ×${count}`))) lines.push(line);
   };
   return { time, lines, write };
 }

@@ -33,7 +33,7 @@ export class RepeatedLines {
    * @param write Writes the line with a number of repeats.
    * @returns True if the line must not be written now.
    */
-  holdsBack(line: string, warning: string | undefined, write: (repeats: number) => void): boolean {
+  shouldSuppress(line: string, warning: string | undefined, write: (repeats: number) => void): boolean {
     if (this.#repeats.size === 0) this.#summarizeLater();
     if (this.#count(line, EQUAL_LINES_MAX, write)) return true;
     return warning !== undefined && this.#count(warning, WARNINGS_MAX, write);

@@ -14,7 +14,7 @@ function build(limits = new Map([["ann", 5]])) {
   const refusals: unknown[] = [];
   const start = (id: string) => {
     const held = new Map<string, number>();
-    const dependencies = { transport: network.connect(id), subjects, clock, held: () => held };
+    const dependencies = { transport: network.connect(id), subjects, clock, countOpenWatchers: () => held };
     const quotas = new WatcherQuotas(
       id,
       id === "fanout" ? dependencies : { ...dependencies, limits: () => limits },

@@ -11,7 +11,7 @@ export interface WatcherQuotasDependencies {
   readonly subjects: Subjects;
   readonly clock: Clock;
   /** Counts the open watchers of this process, by user. */
-  readonly held: () => ReadonlyMap<string, number>;
+  readonly countOpenWatchers: () => ReadonlyMap<string, number>;
   /** The limits by user. A fan-out has none: it learns them from the responses of gateways. */
   readonly limits?: () => ReadonlyMap<string, number>;
 }
@@ -158,7 +158,7 @@ export class WatcherQuotas {
   }
 
   #totalsByUser(withPriorReservations: boolean): Map<string, number> {
-    const totals = new Map(this.dependencies.held());
+    const totals = new Map(this.dependencies.countOpenWatchers());
     for (const [id, { counts }] of this.#livePeers())
       for (const [user, { held, claimed }] of counts)
         totals.set(user, (totals.get(user) ?? 0) + held + (withPriorReservations && id < this.id ? claimed : 0));
@@ -190,7 +190,7 @@ export class WatcherQuotas {
    */
   #publish(fields: Counts, requestedUsers: readonly string[] = []): void {
     const { transport, subjects, clock } = this.dependencies;
-    const openCounts = this.dependencies.held();
+    const openCounts = this.dependencies.countOpenWatchers();
     const limits = this.dependencies.limits?.();
     const reservations = Map.groupBy(this.#round?.claims ?? [], ({ user }) => user);
     const users = [...new Set([...openCounts.keys(), ...reservations.keys(), ...requestedUsers])].map((user) => ({

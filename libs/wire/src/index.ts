@@ -49,7 +49,7 @@ export * from "./etcd-api/quota-texts";
 export * from "./etcd-api/quotas";
 export { encodeReadResults, RangeResult } from "./node/read-results";
 export {
-  heldBytesOf,
+  retainedResponseBytes,
   isLargeResponse,
   leaseKeyParts,
   PART_BYTES,

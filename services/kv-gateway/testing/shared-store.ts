@@ -48,7 +48,7 @@ export class SharedStore {
   }
 
   /** Holds back all deliveries of the fan-out until {@link resumeDeliveries}. */
-  hold(): void {
+  pauseDeliveries(): void {
     this.#isDeliveryPaused = true;
   }
 

@@ -115,9 +115,9 @@ export class TestHttpApi implements AsyncDisposable {
 
   /** Resolves when so many bytes of one body have arrived. */
   hasRead(bytes: number): Promise<void> {
-    const hold = this.#incomplete.hold.bind(this.#incomplete);
+    const hold = this.#incomplete.track.bind(this.#incomplete);
     return new Promise((resolve) => {
-      this.#incomplete.hold = (request, heldBytes): void => {
+      this.#incomplete.track = (request, heldBytes): void => {
         hold(request, heldBytes);
         if (heldBytes >= bytes) resolve();
       };

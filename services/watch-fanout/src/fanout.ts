@@ -157,7 +157,7 @@ export class Fanout {
     const runningClock = withoutPauses(clock, TICK_MS);
     const homeMember = dependencies.home?.id;
     const held = (): Map<string, number> => this.#actor.watchersByUser();
-    this.#quotas = new WatcherQuotas(options.source.toString(16), { transport, subjects, clock, held });
+    this.#quotas = new WatcherQuotas(options.source.toString(16), { transport, subjects, clock, countOpenWatchers: held });
     const { deliveryTurnBytes = DELIVERY_TURN_BYTES } = options;
     this.#actor = new FanoutActor(
       {
@@ -338,7 +338,7 @@ export class Fanout {
   #createCandidate(): PublisherCandidate {
     const { feedTransport, subjects, clock } = this.dependencies;
     return new PublisherCandidate(
-      { source: this.options.source, renewMs: 1000, responseTimeoutMs: 1000, holdMs: PUBLISHER_LEASE_MS },
+      { source: this.options.source, renewMs: 1000, responseTimeoutMs: 1000, leaseMs: PUBLISHER_LEASE_MS },
       {
         transport: feedTransport,
         subjects,

@@ -1,6 +1,6 @@
 import { isSerializable, stepsOf, type Change, type Operation } from "./history";
 import { checkDurable, checkHashes } from "./durability";
-import { checkLeases, type HeldLease } from "./leases";
+import { checkLeases, type RecordedLease } from "./leases";
 import {
   checkLinearizable,
   SEARCH_LIMITS,
@@ -64,7 +64,7 @@ export function checkLogsAgree(logs: readonly (readonly Change[])[]): void {
 }
 
 /** The earliest time at which a lease may expire. */
-export function expiryOf({ id, ttlMs, acknowledged }: HeldLease): LeaseExpiry {
+export function expiryOf({ id, ttlMs, acknowledged }: RecordedLease): LeaseExpiry {
   return { lease: id, notBefore: acknowledged.length === 0 ? 0 : Math.max(...acknowledged) + ttlMs };
 }
 

@@ -1,7 +1,7 @@
 import { log } from "./operation-builders";
-import { checkLeases, type HeldLease } from "./leases";
+import { checkLeases, type RecordedLease } from "./leases";
 
-const lease = (fields: Partial<HeldLease> = {}): HeldLease => ({
+const lease = (fields: Partial<RecordedLease> = {}): RecordedLease => ({
   id: "7",
   ttlMs: 100,
   acknowledged: [0, 40],
@@ -24,7 +24,7 @@ describe("checkLeases", () => {
     checkLeases([lease({ keys: [] }), lease({ keys: ["z"] })], ended, appliedAt);
   });
 
-  it.each<[string, HeldLease, ReturnType<typeof log>, string]>([
+  it.each<[string, RecordedLease, ReturnType<typeof log>, string]>([
     ["keys that live on", lease(), log("a=1", "b=2"), "were not deleted"],
     ["one key that lives on", lease(), log("a=1", "b=2", "a"), "were not deleted"],
     ["an end in two revisions", lease(), log("a=1", "b=2", "a", "b"), "more than one revision"],

@@ -2,7 +2,7 @@ import type { Change } from "./history";
 import { violated } from "./violation";
 
 /** A lease as its holder has seen it. */
-export interface HeldLease {
+export interface RecordedLease {
   /** The lease's id, in hexadecimal. */
   readonly id: string;
   readonly ttlMs: number;
@@ -37,7 +37,7 @@ export interface LeaseStatistics {
  * @throws {HistoryViolation}
  */
 export function checkLeases(
-  leases: readonly HeldLease[],
+  leases: readonly RecordedLease[],
   log: readonly Change[],
   appliedAt: (revision: number) => number,
 ): LeaseStatistics {

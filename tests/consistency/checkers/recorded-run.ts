@@ -1,5 +1,5 @@
 import type { Change, Operation, Version } from "./history";
-import type { HeldLease } from "./leases";
+import type { RecordedLease } from "./leases";
 import type { MemberHash } from "./durability";
 import type { WatchRecord } from "./watches";
 
@@ -18,7 +18,7 @@ export interface RecordedRun {
   readonly contents?: readonly Version[];
   readonly watches: readonly WatchRecord[];
   readonly compactRevision: number;
-  readonly leases: readonly HeldLease[];
+  readonly leases: readonly RecordedLease[];
   /** The time when each revision was first seen. Needed for leases. */
   readonly appliedAt: readonly (readonly [revision: number, at: number])[];
   readonly hashes: readonly MemberHash[];

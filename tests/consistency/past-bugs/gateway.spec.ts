@@ -137,7 +137,7 @@ describe("locks", () => {
     await bench.awaitResponse(lock(bench, 1n));
     const second = lock(bench, 2n);
     await bench.pass();
-    bench.store.hold(); // the fan-out is slow, so both ends become known at the same time
+    bench.store.pauseDeliveries(); // the fan-out is slow, so both ends become known at the same time
     await bench.revoke(2n);
     await bench.revoke(1n);
     bench.store.release();

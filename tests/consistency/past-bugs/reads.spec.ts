@@ -98,7 +98,7 @@ describe("linearizable reads", () => {
   it("etcd-io/raft #105: a cluster of one never reads older data than it has answered, also after a crash", () => {
     // The commit index on disk is old: 1, although entries 2 and 3 were applied and answered.
     const one = new LoneMember({ voters: 1, terms: [1, 1, 1], commit: 1 });
-    one.holdsWrites = true;
+    one.defersWrites = true;
     one.tickUntilCampaign();
     one.persist(); // its vote; the first entry of its term is being written
     expect(one.status).toMatchObject({ role: "leader", commit: 1 });

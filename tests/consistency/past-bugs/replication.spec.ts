@@ -9,7 +9,7 @@ describe("replication", () => {
     const one = new LoneMember({ voters: 1 });
     one.elect();
     one.clear();
-    one.holdsWrites = true;
+    one.defersWrites = true;
     one.propose("x");
     expect(one.did("persist")).toMatchObject([{ entries: [{ index: 2 }] }]);
     expect(one.status).toMatchObject({ last: { index: 2 }, commit: 1 });
@@ -142,7 +142,7 @@ describe("replication", () => {
 
   it("Redpanda #31642: an entry that is committed before it is on disk is applied once it is", () => {
     const one = new LoneMember({ term: 1 });
-    one.holdsWrites = true;
+    one.defersWrites = true;
     one.receive(2, append(logOf([1]), 0, 1, { term: 1, commit: 1 }));
     expect(one.did("apply")).toEqual([]);
     one.persist();
@@ -175,7 +175,7 @@ describe("replication", () => {
 
   it("etcd-io/raft, append ABA: a finished write to disk doesn't count for an entry that has replaced the written one", () => {
     const one = new LoneMember({ term: 1 });
-    one.holdsWrites = true;
+    one.defersWrites = true;
     one.receive(2, append(logOf([1, 1]), 0, 2, { term: 1, commit: 0 }));
     one.receive(3, { kind: "heartbeat", term: term(2), round: 1, commit: at(0) });
     one.receive(3, append(logOf([1, 2]), 0, 2, { term: 2, commit: 0 }));

@@ -17,7 +17,7 @@ describe("snapshots", () => {
   it("etcd #18055: a second snapshot neither replaces nor removes the first one during its installation", () => {
     const one = new LoneMember({ term: 2 });
     one.receive(2, offer(5, 1));
-    one.holdsWrites = true;
+    one.defersWrites = true;
     one.step({ kind: "snapshot-staged", transfer: 1 }); // the log is about to begin behind it
     one.receive(2, offer(9, 2));
     expect(one.did("discard-snapshot")).toEqual([]);

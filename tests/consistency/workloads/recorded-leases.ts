@@ -2,7 +2,7 @@ import { setTimeout as pause } from "node:timers/promises";
 
 import { randomChance, randomInteger, type Prng } from "@quorate/base";
 
-import type { HeldLease } from "../checkers/leases";
+import type { RecordedLease } from "../checkers/leases";
 import type { HistoryRecorder } from "../checkers/history-recorder";
 import { CallError, EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
@@ -30,7 +30,7 @@ interface HolderEndpoint {
 
 /** A workload of lease holders, with one lease at a time each. A holder grants a lease, attaches keys, renews it every third of its TTL for a while, then revokes or abandons it. Each acknowledged grant and renewal is recorded for the checkers. */
 export class RecordedLeases {
-  readonly leases: HeldLease[] = [];
+  readonly leases: RecordedLease[] = [];
   /** Responses that contradict each other. */
   readonly violations: string[] = [];
   readonly #holders: readonly Promise<void>[];
@@ -86,9 +86,9 @@ export class RecordedLeases {
     }
   }
 
-  async #grant(client: EtcdClient, id: number): Promise<HeldLease | undefined> {
+  async #grant(client: EtcdClient, id: number): Promise<RecordedLease | undefined> {
     const ttlSeconds = randomInteger(this.dependencies.prng, 2, 4);
-    const lease: HeldLease = {
+    const lease: RecordedLease = {
       id: id.toString(16),
       ttlMs: ttlSeconds * 1000,
       acknowledged: [],
@@ -107,7 +107,7 @@ export class RecordedLeases {
   }
 
   /** @returns Whether the lease may still exist. */
-  async #attach(clientNumber: number, store: StoreClient, lease: HeldLease, keys: number): Promise<boolean> {
+  async #attach(clientNumber: number, store: StoreClient, lease: RecordedLease, keys: number): Promise<boolean> {
     for (let index = 0; index < keys; index += 1) {
       const key = `${LEASE_PREFIX}${lease.id}/${index}`;
       const request = { kind: "put", key, value: `${clientNumber}:${lease.id}:${index}`, lease: lease.id } as const;
@@ -122,7 +122,7 @@ export class RecordedLeases {
     return true;
   }
 
-  async #renew(client: EtcdClient, lease: HeldLease, times: number): Promise<void> {
+  async #renew(client: EtcdClient, lease: RecordedLease, times: number): Promise<void> {
     for (let time = 0; time < times && !this.#stopped; time += 1) {
       await pause(lease.ttlMs / 3);
       const calledAt = performance.now();
@@ -135,7 +135,7 @@ export class RecordedLeases {
     }
   }
 
-  async #revoke(client: EtcdClient, lease: HeldLease): Promise<void> {
+  async #revoke(client: EtcdClient, lease: RecordedLease): Promise<void> {
     lease.revokedAt = performance.now();
     const ID = Number.parseInt(lease.id, 16);
     await this.#attempt(() => client.leaseRevoke({ ID }), [NOT_FOUND]);
@@ -153,7 +153,7 @@ export class RecordedLeases {
     }
   }
 
-  #checkMayHaveEnded(lease: HeldLease, what: string): void {
+  #checkMayHaveEnded(lease: RecordedLease, what: string): void {
     const now = performance.now();
     const aliveUntil = Math.max(...lease.acknowledged) + lease.ttlMs;
     if (now < aliveUntil && lease.revokedAt > now)

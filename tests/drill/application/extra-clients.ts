@@ -72,9 +72,9 @@ export class ExtraClients implements AsyncDisposable {
     this.#running.use(probeLibrary(name, client, progress));
     const queue = client.queue(`${KEYS.held}${name}/queue`);
     await queue.add("");
-    progress.hold(`the job of ${name}`, await queue.take({ timeoutMs: WORKS_WITHIN_MS }));
-    progress.hold(`the lock of ${name}`, await client.mutex(`${KEYS.held}${name}/lock`).lock());
-    progress.hold(`the session of ${name}`, await client.session());
+    progress.trackLoss(`the job of ${name}`, await queue.take({ timeoutMs: WORKS_WITHIN_MS }));
+    progress.trackLoss(`the lock of ${name}`, await client.mutex(`${KEYS.held}${name}/lock`).lock());
+    progress.trackLoss(`the session of ${name}`, await client.session());
   }
 
   /** Connects again and again until the library, which picks one of its addresses at random, has chosen this machine's broker. A client with only one address would not be like the application's. */

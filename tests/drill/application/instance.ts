@@ -33,7 +33,7 @@ export class Instance {
       jobs.part,
       queue.work(
         async (job) => {
-          await progress.hold(`a job of ${name}`, job).finish((tx) => tx.put(job.text, ""));
+          await progress.trackLoss(`a job of ${name}`, job).finish((tx) => tx.put(job.text, ""));
           jobs.arrive(stepOf(job.text));
         },
         { concurrency: 4, retryDelayMs: 100, onError: (error) => jobs.part.fail(error) },
@@ -95,7 +95,7 @@ export class Instance {
 
   async #incrementCounter(): Promise<void> {
     if (this.#session?.lost.aborted !== false)
-      this.#session = this.progress.hold(`the session of ${this.name}`, await this.client.session());
+      this.#session = this.progress.trackLoss(`the session of ${this.name}`, await this.client.session());
     await using lock = await this.#session.mutex(KEYS.lock).lock();
     await countOnce(this.client, lock, KEYS.count);
   }

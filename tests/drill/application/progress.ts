@@ -30,7 +30,7 @@ export class Progress {
   }
 
   /** Returns a lock, session or job, and records if it gets lost. */
-  hold<Held extends { readonly lost: AbortSignal }>(what: string, held: Held): Held {
+  trackLoss<Held extends { readonly lost: AbortSignal }>(what: string, held: Held): Held {
     held.lost.addEventListener("abort", () => this.lose(what));
     return held;
   }

@@ -63,7 +63,7 @@ export class Upload implements IncompleteRequest, LargeRequest {
     this.#chunks.push(chunk);
     compactLast(this.#chunks);
     this.#bytes += chunk.length;
-    this.dependencies.incomplete?.hold(this, this.#bytes);
+    this.dependencies.incomplete?.track(this, this.#bytes);
     return undefined;
   }
 

@@ -87,7 +87,7 @@ export class CallBatcher {
         bytes = 0;
       }
       if (queued.orderedWrite?.joinMessage(batch) === false) {
-        queued.call.holdBack();
+        queued.call.requeue();
         continue;
       }
       batch.push(queued);

@@ -159,7 +159,7 @@ export class PendingCall<T> {
   }
 
   /** Queues the call again, because an earlier write of its keys must finish first. */
-  holdBack(): void {
+  requeue(): void {
     this.#dependencies.policy?.attemptEnded(this, this.#options, "other");
     this.#dependencies.transmit(this as PendingCall<unknown>);
   }

@@ -34,7 +34,7 @@ export class ServiceRequests implements Requests {
     clock: Clock,
   ) {
     const { transport, denials } = connected;
-    const options = { holdMs: BUFFER_MS, resultOfHeld: this.#bufferTimeoutResult, probed: this.#onProbeResponse };
+    const options = { queueTimeoutMs: BUFFER_MS, queueTimeoutResult: this.#bufferTimeoutResult, probed: this.#onProbeResponse };
     this.#instances = new InstanceChoice(options, transport, clock);
     this.#requests = denials.guard(this.#instances);
     transport.onStatus((status) => {

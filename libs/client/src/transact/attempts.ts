@@ -199,7 +199,7 @@ export class Attempts<T> {
     const { clock } = this.dependencies;
     const { turn: ticket } = this.options;
     this.#startedAt = clock.now();
-    if (!ticket.isHeld) return;
+    if (!ticket.isQueued) return;
     this.#headOfQueueTimer = clock.setTimer(HEAD_OF_QUEUE_MS_MAX + 2 * this.#functionMs, () => ticket.pass());
   }
 

@@ -144,7 +144,7 @@ export class Turn implements Disposable {
     return this.#deadline;
   }
 
-  get isHeld(): boolean {
+  get isQueued(): boolean {
     return this.#waiter.keys.size > 0;
   }
 
@@ -161,7 +161,7 @@ export class Turn implements Disposable {
     waiter.isReader = true;
     keyQueues.join(waiter, key);
     // The commit that woke this waiter may have failed since.
-    while (this.isHeld && !keyQueues.isFirst(waiter)) {
+    while (this.isQueued && !keyQueues.isFirst(waiter)) {
       const sent = keyQueues.sentBefore(waiter, key);
       if (sent !== undefined) return sent;
       await this.#wait();

@@ -241,7 +241,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#replenishWindow(bytes);
     stream.consumedBytes += bytes;
     const isBelowThreshold = stream.consumedBytes * 2 < this.options.streamWindowBytes;
-    if (isBelowThreshold || stream.holdsWindow || stream.closed || stream.clientHasEnded) return;
+    if (isBelowThreshold || stream.isWindowFrozen || stream.closed || stream.clientHasEnded) return;
     this.widen(stream, stream.consumedBytes);
     stream.consumedBytes = 0;
   }

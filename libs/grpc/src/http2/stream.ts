@@ -48,7 +48,7 @@ export class Http2Stream extends EventEmitter {
   /** The bytes that are still to come, according to the request's `content-length`. */
   contentLeft: number | undefined = undefined;
   /** While it is true, the client gets no WINDOW_UPDATE for this stream, although its bytes are read. Other streams go on. */
-  holdsWindow = false;
+  isWindowFrozen = false;
   /** True for HEAD: the response has no body. */
   isHead = false;
   readonly #queue: { readonly bytes: Uint8Array; readonly sent: Sent | undefined }[] = [];
@@ -151,7 +151,7 @@ export class Http2Stream extends EventEmitter {
 
   /** Clears {@link isWindowFrozen}, and lets the client send `bytes` more bytes at once. */
   widen(bytes: number): void {
-    this.holdsWindow = false;
+    this.isWindowFrozen = false;
     if (!this.closed && !this.#clientHasEnded) this.connection.widen(this, bytes);
   }
 

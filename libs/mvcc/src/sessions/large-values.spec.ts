@@ -19,7 +19,7 @@ import {
   rangeRequest,
   revision,
 } from "../../testing/requests";
-import { holds } from "../transactions/compare";
+import { evaluateCompare } from "../transactions/compare";
 import type { Event, KeyValue, RangeRequest } from "../model/types";
 import { VALUE_LAYOUT } from "../rows/value-layout";
 import { layoutOf } from "../../testing/old-layouts";
@@ -162,7 +162,7 @@ describe("a large value", () => {
   it("is read only by compares of values", () => {
     const store = withKeys(5);
     const holdsAll = (target: Parameters<typeof compareOf>[1]): boolean =>
-      holds(store, compareOf("k", target, "greater", "l"), store.revision);
+      evaluateCompare(store, compareOf("k", target, "greater", "l"), store.revision);
     expect(holdsAll({ kind: "version", operand: 0 })).toBe(true);
     expect(valuesRead(store)).toBe(0);
     expect(holdsAll({ kind: "value", operand: bytes("a") })).toBe(true);

@@ -4,13 +4,13 @@ import type { Compare, Revision, StoredVersion } from "../model/types";
 import type { ReadView } from "../model/view";
 
 /** True if the compare holds for every key of its range. A range without keys counts as one missing key. */
-export function holds(view: ReadView, compare: Compare, currentRevision: Revision): boolean {
+export function evaluateCompare(view: ReadView, compare: Compare, currentRevision: Revision): boolean {
   const wantsValues = compare.target.kind === "value";
   const versions = openVersions(view, compare, currentRevision, currentRevision, wantsValues);
   try {
     let version = versions.next();
-    if (version === undefined) return holdsForMissing(compare);
-    for (; version !== undefined; version = versions.next()) if (!holdsFor(compare, version)) return false;
+    if (version === undefined) return evaluateOnMissingKey(compare);
+    for (; version !== undefined; version = versions.next()) if (!evaluateOnVersion(compare, version)) return false;
     return true;
   } finally {
     versions.close();
@@ -18,7 +18,7 @@ export function holds(view: ReadView, compare: Compare, currentRevision: Revisio
 }
 
 /** Evaluates a compare against one version. If it compares the value, that must have been read. */
-export function holdsFor(compare: Compare, kv: StoredVersion): boolean {
+export function evaluateOnVersion(compare: Compare, kv: StoredVersion): boolean {
   const { target } = compare;
   switch (target.kind) {
     case "version":
@@ -37,7 +37,7 @@ export function holdsFor(compare: Compare, kv: StoredVersion): boolean {
 }
 
 /** Evaluates a compare against a missing key. Its revisions, version and lease count as 0. It has no value, so every compare of its value fails, even "not equal". */
-export function holdsForMissing(compare: Compare): boolean {
+export function evaluateOnMissingKey(compare: Compare): boolean {
   const { target } = compare;
   if (target.kind === "value") return false;
   if (target.kind === "lease") return matchesOperator(compare, compareLeaseIds(0n, target.operand));

@@ -1,6 +1,6 @@
 import { invariant } from "@quorate/base";
 import { checkRangeOfTxn, type StoreRevisions } from "./checks";
-import { holdsFor, holdsForMissing } from "./compare";
+import { evaluateOnVersion, evaluateOnMissingKey } from "./compare";
 import type { MvccError } from "../model/errors";
 import { isSingleKey } from "../model/key-range";
 import { openVersions } from "../ranges/open-versions";
@@ -114,9 +114,9 @@ export class ReadTxn implements Disposable {
         do {
           const kv = versions.next();
           this.#budget.rows -= 1;
-          if (kv === undefined) return isSatisfied ?? holdsForMissing(compare);
+          if (kv === undefined) return isSatisfied ?? evaluateOnMissingKey(compare);
           if (wantsValues) this.#budget.bytes -= kv.value.length;
-          isSatisfied = holdsFor(compare, kv);
+          isSatisfied = evaluateOnVersion(compare, kv);
           if (!isSatisfied || isSingleKey(compare)) return isSatisfied;
         } while (!isSpent(this.#budget));
         key = versions.nextKey;

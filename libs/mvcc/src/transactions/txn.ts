@@ -1,7 +1,7 @@
 import { assertNever, invariant } from "@quorate/base";
 import type { ResponseBudget } from "../ranges/answer-room";
 import { checkPutOfTxn, checkRangeOfTxn, type LeaseTable, type StoreRevisions } from "./checks";
-import { holds } from "./compare";
+import { evaluateCompare } from "./compare";
 import type { MvccError } from "../model/errors";
 import { Operations, withoutPrevKv, type TxnStore } from "./operations";
 import type { KeyRange, RequestOp, ResponseOp, Revision, TxnRequest, TxnResponse } from "../model/types";
@@ -20,7 +20,7 @@ export function choosePath(view: ReadView, txn: TxnRequest, currentRevision: Rev
 }
 
 function extendPath(view: ReadView, txn: TxnRequest, currentRevision: Revision, path: boolean[]): void {
-  const succeeded = txn.compare.every((compare) => holds(view, compare, currentRevision));
+  const succeeded = txn.compare.every((compare) => evaluateCompare(view, compare, currentRevision));
   path.push(succeeded);
   for (const op of succeeded ? txn.success : txn.failure) {
     if (op.kind === "txn") extendPath(view, op.request, currentRevision, path);

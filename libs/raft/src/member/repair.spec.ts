@@ -38,7 +38,7 @@ describe("a member whose log has lost its end", () => {
 
   it("ends the repair once its disk holds the lost entries again, not before", () => {
     const one = corrupt();
-    one.holdsWrites = true;
+    one.defersWrites = true;
     one.receive(2, append(whole, 2, 3, { term: 2, commit: 0 }));
     expect(one.status.repairUntil).toEqual(idAt(whole, 3));
     one.persist();

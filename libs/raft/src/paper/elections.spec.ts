@@ -39,7 +39,7 @@ describe("Terms (§5.1; figure 2, all servers)", () => {
 
   it("the current term is on disk before any message reveals it", () => {
     const one = new LoneMember({ terms: [1] });
-    one.holdsWrites = true;
+    one.defersWrites = true;
     one.receive(2, heartbeat(4));
     expect(one.did("send")).toEqual([]);
     one.persist();
@@ -128,7 +128,7 @@ describe("Ending elections (§5.2; figure 2, candidates)", () => {
 
   it("a candidate's own vote counts once it is on disk", () => {
     const one = new LoneMember({ voters: 1 });
-    one.holdsWrites = true;
+    one.defersWrites = true;
     one.tickUntilCampaign();
     expect(one.status.role).toBe("candidate");
     one.persist();
@@ -199,7 +199,7 @@ describe("Granting votes (§5.2, §5.4.1; figure 2, RequestVote 1 and 2)", () =>
     const one = new LoneMember();
     one.tick(10);
     one.clear();
-    one.holdsWrites = true;
+    one.defersWrites = true;
     one.receive(2, vote(1));
     expect(one.did("persist")).toMatchObject([{ hardState: { term: 1, vote: member(2) } }]);
     expect(one.did("send")).toEqual([]);

@@ -77,7 +77,7 @@ describe("Joint consensus (§6)", () => {
 describe("Single changes (thesis §4.1, and its later correction)", () => {
   it("the next change is refused until the one before is applied", () => {
     const one = leader();
-    one.holdsApplies = true;
+    one.defersApplies = true;
     one.change({ kind: "add-voter", member: member(4) });
     one.change({ kind: "remove", member: member(2) });
     one.acknowledge(2, 2);
@@ -104,7 +104,7 @@ describe("Single changes (thesis §4.1, and its later correction)", () => {
     const one = leader();
     one.change({ kind: "remove", member: member(3) });
     one.clear();
-    one.holdsWrites = true;
+    one.defersWrites = true;
     one.acknowledge(2, 2);
     expect(one.did("persist")).toMatchObject([{ hardState: { commit: 2 } }]);
     expect(one.did("apply")).toEqual([]);
@@ -209,7 +209,7 @@ describe("Members that do not know of a change yet (a configuration takes effect
 
   it("a member with a committed but unapplied change does not campaign: it may not know the voters", () => {
     const one = new LoneMember({ term: 1 });
-    one.holdsApplies = true;
+    one.defersApplies = true;
     one.receive(2, append(log, 0, 1, { term: 1, commit: 1 }));
     expect(one.tickUntilCampaign()).toBe(Infinity);
     one.apply();
@@ -220,7 +220,7 @@ describe("Members that do not know of a change yet (a configuration takes effect
   it("a candidate learns of the change from any response, gives up, and asks the right voters next", () => {
     for (const granted of [true, false]) {
       const one = new LoneMember({ log });
-      one.holdsApplies = true;
+      one.defersApplies = true;
       one.tickUntilCampaign();
       one.clear();
       one.receive(3, { kind: "pre-vote-response", term: term(granted ? 2 : 1), granted, committed });

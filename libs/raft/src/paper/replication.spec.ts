@@ -15,7 +15,7 @@ describe("Replicating at the leader (§5.3; figure 2, leaders)", () => {
     const one = leader();
     for (const follower of [2, 3]) one.acknowledge(follower, 1);
     one.clear();
-    one.holdsWrites = true;
+    one.defersWrites = true;
     one.propose("x");
     expect(one.did("persist")).toMatchObject([{ entries: [{ index: 2, term: 1, type: "command" }] }]);
     expect(
@@ -57,7 +57,7 @@ describe("Replicating at the leader (§5.3; figure 2, leaders)", () => {
   it("the leader counts itself once its own disk has the entry", () => {
     const one = leader();
     one.acknowledge(2, 1);
-    one.holdsWrites = true;
+    one.defersWrites = true;
     one.propose("x");
     one.acknowledge(2, 2);
     expect(one.status.commit).toBe(1);
@@ -187,7 +187,7 @@ describe("Appending at a follower (§5.3; figure 2, AppendEntries 2 to 5)", () =
 
   it("an acknowledgement covers only entries on disk", () => {
     const one = new LoneMember({ term: 1 });
-    one.holdsWrites = true;
+    one.defersWrites = true;
     one.receive(2, append(logOf([1, 1]), 0, 1, { term: 1, commit: 0 }));
     one.receive(2, append(logOf([1, 1]), 1, 2, { term: 1, commit: 0 }));
     expect(one.sent("append-response")).toEqual([]);
@@ -216,7 +216,7 @@ describe("Appending at a follower (§5.3; figure 2, AppendEntries 2 to 5)", () =
 describe("Applying (§5.3; figure 2, all servers)", () => {
   it("committed entries are applied once, in order, and only when they are on the member's own disk", () => {
     const one = new LoneMember({ term: 1 });
-    one.holdsWrites = true;
+    one.defersWrites = true;
     one.receive(2, append(logOf([1, 1]), 0, 2, { term: 1, commit: 2 }));
     expect(one.did("apply")).toEqual([]);
     one.persist();

@@ -51,7 +51,7 @@ describe("Outdated terms (§5.1)", () => {
 
   it("an entry that was replaced before it was written is never acknowledged, even when that write completes", () => {
     const one = new LoneMember({ term: 1 });
-    one.holdsWrites = true;
+    one.defersWrites = true;
     one.receive(2, first);
     one.receive(3, other);
     one.persist();

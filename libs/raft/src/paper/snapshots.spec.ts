@@ -84,7 +84,7 @@ describe("Receiving a snapshot (figure 13)", () => {
   it("7 and 8: otherwise the whole log is dropped, durably, and then the state is replaced", () => {
     const one = new LoneMember({ terms: [1, 1], term: 3 });
     one.receive(2, offer(3, 5, 2));
-    one.holdsWrites = true;
+    one.defersWrites = true;
     one.step({ kind: "snapshot-staged", transfer: 1 });
     expect(one.did("persist").at(-1)).toMatchObject({
       restart: { snapshot: { index: 5 }, keepsEntries: false },

@@ -1,6 +1,6 @@
 import { voteResult, votersOf } from "@quorate/quorum";
 import type { Message } from "../message";
-import { NO_HOLD } from "../snapshot/log-compaction";
+import { NO_RETENTION } from "../snapshot/log-compaction";
 import type { MemberId, Term } from "../types";
 import type { RaftMember } from "../member/member";
 import { countsUnsure, takeTail } from "./last-resort";
@@ -18,7 +18,7 @@ export class CandidateRole implements RoleBehaviour {
   readonly established = false;
   readonly pendingReads = 0;
   readonly peers = [];
-  readonly compactionHold = NO_HOLD;
+  readonly logRetention = NO_RETENTION;
   readonly #member: RaftMember;
   readonly #transitions: Transitions;
   /** True if the leader asked for this campaign: then members vote even though they still hear that leader. */

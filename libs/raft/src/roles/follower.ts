@@ -2,7 +2,7 @@ import { invariant } from "@quorate/base";
 import { ForwardedReads } from "../forwarded-reads";
 import type { AppendMessage, InstallSnapshotMessage, Message } from "../message";
 import type { IncomingSnapshot } from "../snapshot/incoming-snapshot";
-import { NO_HOLD } from "../snapshot/log-compaction";
+import { NO_RETENTION } from "../snapshot/log-compaction";
 import type { LogIndex, MemberId } from "../types";
 import { appendEntries } from "./append-entries";
 import type { RaftMember } from "../member/member";
@@ -15,7 +15,7 @@ export class FollowerRole implements RoleBehaviour {
   readonly role = "follower";
   readonly established = false;
   readonly peers = [];
-  readonly compactionHold = NO_HOLD;
+  readonly logRetention = NO_RETENTION;
   readonly #member: RaftMember;
   readonly #transitions: Transitions;
   readonly #reads: ForwardedReads;

@@ -18,7 +18,7 @@ describe("a voter with the longer log", () => {
   function held(): LoneMember {
     const changes = log.map((entry) => ({ ...entry, type: "configuration" as const }));
     const voter = new LoneMember({ voters: 2, log: changes });
-    voter.holdsApplies = true;
+    voter.defersApplies = true;
     voter.receive(2, append(changes, 4, 4, { term: 2, commit: 3 }));
     voter.step({ kind: "apply-paused", readUpTo: at(4), changes: 3 });
     voter.step({ kind: "leader-lost", leader: member(2), term: term(2) });
@@ -45,7 +45,7 @@ describe("a voter with the longer log", () => {
 
   it("sends only entries that are on its disk", () => {
     const voter = new LoneMember({ log: log.slice(0, 3), repairUntil: { term: term(5), index: at(9) } });
-    voter.holdsWrites = true;
+    voter.defersWrites = true;
     voter.receive(2, append(log, 3, 4, { term: 2, commit: 0 }));
     voter.step({ kind: "leader-lost", leader: member(2), term: term(2) });
     voter.tick(STUCK_TICKS);
@@ -66,7 +66,7 @@ describe("a candidate that gets a tail", () => {
 
   function offered(own: readonly Entry[], tail: ReturnType<typeof append>, ownTerm = 2): LoneMember {
     const candidate = new LoneMember({ voters: 2, log: own, term: ownTerm });
-    candidate.holdsApplies = true;
+    candidate.defersApplies = true;
     candidate.tickUntilCampaign();
     refuseWith(candidate, tail);
     return candidate;
@@ -118,7 +118,7 @@ describe("a candidate that gets a tail", () => {
 
     it("ends its campaign until it has applied that change", () => {
       const candidate = new LoneMember({ log: log.slice(0, 2), term: 2 });
-      candidate.holdsApplies = true;
+      candidate.defersApplies = true;
       candidate.tickUntilCampaign();
       refuseWith(candidate, append(changed, 2, 4, { term: 2, commit: 4 }));
       expect(candidate.status.role).toBe("follower");

@@ -25,7 +25,7 @@ import { entrySize } from "../log/entry-size";
 import type { RefusalReason, TransferOutcome } from "../effect";
 import type { AppendResponse, Message } from "../message";
 import { ReadIndexQueue } from "../read-index";
-import type { CompactionHold } from "../snapshot/log-compaction";
+import type { LogRetention } from "../snapshot/log-compaction";
 import { neededFrom, OutgoingSnapshots } from "../snapshot/outgoing-snapshots";
 import type { PeerStatus } from "../status";
 import { Rounds } from "../tracker/rounds";
@@ -252,8 +252,8 @@ export class LeaderRole implements RoleBehaviour {
    * Keeps log entries for members that answered within the last election timeout. A member that is away for longer may
    * need a snapshot.
    */
-  get compactionHold(): CompactionHold {
-    let retention: CompactionHold = { index: this.#member.log.durable, bySnapshot: false };
+  get logRetention(): LogRetention {
+    let retention: LogRetention = { index: this.#member.log.durable, bySnapshot: false };
     for (const peer of this.#tracker.peers.values()) {
       if (!this.#rounds.sentSince(peer.ackedRound, this.#quorumWindowStart)) continue;
       const needed = neededFrom(peer);
@@ -339,7 +339,7 @@ export class LeaderRole implements RoleBehaviour {
   #askTargetToCampaign(): void {
     const { to } = this.#member.transfer;
     if (to === undefined || !this.#timeoutNowDue) return;
-    if (this.#tracker.peer(to)?.holdsAll(this.#member.log.lastIndex) !== true) return;
+    if (this.#tracker.peer(to)?.isCaughtUp(this.#member.log.lastIndex) !== true) return;
     this.#member.send(to, { kind: "timeout-now", term: this.#member.term });
     this.#timeoutNowDue = false;
   }

@@ -1,6 +1,6 @@
 import type { Message } from "../message";
 import type { PeerStatus } from "../status";
-import type { CompactionHold } from "../snapshot/log-compaction";
+import type { LogRetention } from "../snapshot/log-compaction";
 import type { Configuration, EntryType, LogIndex, MemberId, Role, StateView, Term } from "../types";
 import type { WitnessKeeper } from "./witness-keeper";
 
@@ -43,7 +43,7 @@ export interface RoleBehaviour {
   /** A view of the state was closed. */
   snapshotClosed(to: MemberId, transfer: number): void;
   /** Limits how much of the log may be removed, for the sake of other members. */
-  readonly compactionHold: CompactionHold;
+  readonly logRetention: LogRetention;
   /** A snapshot has replaced the state. */
   snapshotInstalled(index: LogIndex): void;
   /** The turn ends: sends the messages for all inputs of the turn. */

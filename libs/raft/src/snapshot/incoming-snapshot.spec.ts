@@ -67,7 +67,7 @@ describe("a member that is offered a snapshot", () => {
 
   it.each([true, false])("wants no other one while it installs, with its write held: %p", (holdsWrites) => {
     const one = fetching();
-    one.holdsWrites = holdsWrites;
+    one.defersWrites = holdsWrites;
     stage(one);
     one.step({ kind: "snapshot-failed", transfer: 7 });
     stage(one);

@@ -3,7 +3,7 @@ import type { RaftMember } from "../member/member";
 import type { LogIndex } from "../types";
 
 /** Log entries that other members still need, as the current role knows them. */
-export interface CompactionHold {
+export interface LogRetention {
   /** The lowest index after which a reachable member still needs entries. */
   readonly index: LogIndex;
   /** True if a member is being sent a snapshot. Without these entries it would need another one right after it. */
@@ -11,7 +11,7 @@ export interface CompactionHold {
 }
 
 /** The retention of a role that knows nothing about the other members: it keeps no entries for them. */
-export const NO_HOLD: CompactionHold = { index: Infinity as LogIndex, bySnapshot: false };
+export const NO_RETENTION: LogRetention = { index: Infinity as LogIndex, bySnapshot: false };
 
 /** While a snapshot is being sent, the log may grow to this many times its normal limit. */
 const SNAPSHOT_BYTES_FACTOR = 4;
@@ -35,7 +35,7 @@ export class LogCompaction {
     this.#member = dependencies.member;
   }
 
-  appliedDurably(index: LogIndex, retention: CompactionHold, stateBytes: number): void {
+  appliedDurably(index: LogIndex, retention: LogRetention, stateBytes: number): void {
     const { log, options, configuration } = this.#member;
     invariant(index >= this.#durablyApplied, "the durably applied index never moves back", {
       index,

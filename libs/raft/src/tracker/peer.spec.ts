@@ -57,7 +57,7 @@ describe("a peer", () => {
     peer.accepted(at(7));
     peer.rejected(at(7), at(1));
     peer.probe();
-    expect([peer.progress.state, peer.holdsAll(at(7))]).toEqual(["snapshot", false]);
+    expect([peer.progress.state, peer.isCaughtUp(at(7))]).toEqual(["snapshot", false]);
     expect(() => peer.appended(1, 10, at(0))).toThrow("no entries are sent");
   });
 

@@ -79,7 +79,7 @@ export class Peer {
   /**
    * True if the member has the whole log up to `last` and needs no snapshot. A member with a corrupt state can't lead.
    */
-  holdsAll(last: LogIndex): boolean {
+  isCaughtUp(last: LogIndex): boolean {
     return this.#progress.state !== "snapshot" && this.#progress.match === last;
   }
 

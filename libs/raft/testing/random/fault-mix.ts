@@ -32,7 +32,7 @@ export interface FaultMix {
   /** The fraction of inputs that tell a member that its leader is gone. */
   readonly emit: number;
   /** The fraction of inputs that make a member fail at its next entry, let it ask for a snapshot, or unblock it. */
-  readonly hold: number;
+  readonly applyFailure: number;
   /** The fraction of membership changes that come with a blocked or corrupt voter, and with a network partition. */
   readonly upset: number;
   /** True if disks are corrupted even when the cluster needs them. It may then stall, but must do nothing wrong. */
@@ -60,7 +60,7 @@ export function drawFaultMix(prng: Prng): FaultMix {
     stateLoss: sometimes(0.5, 0.5),
     rot: sometimes(0.5, 0.5),
     emit: sometimes(0.5, 0.02),
-    hold: sometimes(0.6, 0.02),
+    applyFailure: sometimes(0.6, 0.02),
     upset: randomPick(prng, [0, 0.5, 1, 1]),
     isReckless: randomChance(prng, 0.25),
   };

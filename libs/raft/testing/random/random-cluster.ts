@@ -97,7 +97,7 @@ export class RandomCluster {
   }
 
   cure(member: SimulatedMember): void {
-    if (!member.isHeld) return member.cure();
+    if (!member.isBlocked) return member.cure();
     if (member.raft.status().stateIsWhole) this.checker.resumes(member);
     this.guard(member, () => member.cure());
   }
@@ -128,7 +128,7 @@ export class RandomCluster {
     this.#effects = [];
     const status = member.raft.status();
     this.#recordConfigurationChange(member.id, status);
-    if (member.isHeld && status.established) this.occurrences.record("held member leads");
+    if (member.isBlocked && status.established) this.occurrences.record("held member leads");
     this.witness?.observe(member, status, effects);
     let messagesLeft = messagesMax;
     for (const effect of effects) {
@@ -150,7 +150,7 @@ export class RandomCluster {
     const configuration = (): string => describeConfiguration(member.disk.configuration);
     const isInstall = member.snapshotWork.peek()?.kind === "install-snapshot";
     const before = isInstall ? configuration() : undefined;
-    if (isInstall && member.isHeld) this.occurrences.record("snapshot for a held member");
+    if (isInstall && member.isBlocked) this.occurrences.record("snapshot for a held member");
     const worked = member.completeSnapshotWork(succeeds);
     if (isInstall && configuration() !== before) this.occurrences.record("snapshot over a change");
     return worked;
@@ -176,7 +176,7 @@ export class RandomCluster {
     if (randomChance(prng, mix.change)) return this.#change(member);
     if (randomChance(prng, mix.transfer)) return this.operator.transfer(member);
     if (randomChance(prng, mix.emit)) return this.#reportLeaderLost(member);
-    if (randomChance(prng, mix.hold)) return this.#blockOrUnblock(member);
+    if (randomChance(prng, mix.applyFailure)) return this.#blockOrUnblock(member);
     if (this.witness !== undefined && randomChance(prng, 0.1)) return this.witness.randomStep(member);
     const choice = randomInteger(prng, 0, 99);
     if (choice < 6) this.operator.propose(member);
@@ -211,7 +211,7 @@ export class RandomCluster {
   }
 
   #blockOrUnblock(member: SimulatedMember): void {
-    if (!member.isHeld) member.failNextEntry();
+    if (!member.isBlocked) member.failNextEntry();
     else if (randomChance(this.prng, 0.5)) this.cure(member);
     else this.step(member, { kind: "snapshot-wanted" });
   }
@@ -289,7 +289,7 @@ export class RandomCluster {
     if (!member.running) return;
     const { occurrences } = this;
     const { repairUntil, stateIsWhole: isStateIntact } = member.raft.status();
-    if (member.isHeld) occurrences.record("change and cut, while a member is held");
+    if (member.isBlocked) occurrences.record("change and cut, while a member is held");
     if (repairUntil !== undefined) occurrences.record("change and cut, while a member is in repair");
     if (!isStateIntact) occurrences.record("change and cut, while a member is damaged");
     if ([...member.snapshotWork].some(({ kind }) => kind === "fetch-snapshot"))

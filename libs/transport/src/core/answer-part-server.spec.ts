@@ -4,7 +4,7 @@ import { MessageTooLargeError } from "../errors";
 import { MemoryNetwork } from "../../testing/memory-network";
 import type { NetworkFaults } from "../../testing/network-faults";
 import type { RequestResult } from "../transport";
-import { fetchHeld } from "./answer-part-server";
+import { fetchDeferredResponse } from "./answer-part-server";
 
 const MESSAGE_BYTES_MAX = 10_000;
 
@@ -57,7 +57,7 @@ describe("a response above the maximum message size", () => {
     const link = new SlowLink(partMs, time);
     server.subscribe("held", ({ reply }) => link.send(() => server.publish(reply!, new Uint8Array(100))));
     const settled = jest.fn();
-    fetchHeld({ subject: "held", bytes: 3000 }, client.request.bind(client), time, settled);
+    fetchDeferredResponse({ subject: "held", bytes: 3000 }, client.request.bind(client), time, settled);
     time.advance(32 * partMs);
     expect(settled.mock.calls).toEqual([[new Uint8Array(3000)]]);
   });

@@ -18,24 +18,24 @@ const ATTEMPTS_MAX = 4;
 const FORGET_AFTER_MS = 30_000;
 
 /** Returns the size of the deferred response that `headers` announce, or `undefined` if they announce none. */
-export function heldBytesOf(headers: Headers | undefined): number | undefined {
+export function deferredResponseSize(headers: Headers | undefined): number | undefined {
   const match = DEFERRED_ANNOUNCEMENT.exec(headers?.[FRAGMENT_HEADER] ?? "");
   return match === null ? undefined : Number(match[1]);
 }
 
-export function announceHeld(bytes: number): Headers {
+export function deferredResponseHeaders(bytes: number): Headers {
   return { [FRAGMENT_HEADER]: `held ${bytes}` };
 }
 
 /** The source of the parts of a deferred response. */
-export interface HeldParts {
+export interface DeferredParts {
   /** @param start The position of the part, as the requester has sent it. */
   readPart(start: number, send: (part: Uint8Array) => void): void;
   close?(): void;
 }
 
 /** @param payload Must not change any more. */
-export function partsOf(payload: ByteSource, partBytes: number): HeldParts {
+export function partsOf(payload: ByteSource, partBytes: number): DeferredParts {
   return {
     readPart: (start, send) => {
       if (start >= 0 && start < payload.length) send(payload.subarray(start, start + partBytes));
@@ -50,7 +50,7 @@ export class ResponsePartServer {
   /** @param forget Called once, when no more requests come. */
   constructor(
     private readonly options: {
-      readonly parts: HeldParts;
+      readonly parts: DeferredParts;
       /** The inbox of the requester. Nobody else gets a part. */
       readonly inbox: string;
     },
@@ -92,7 +92,7 @@ type SendRequest = (
  *
  * @param settled Called once: with the whole response, or with `undefined` if it can't be fetched.
  */
-export function fetchHeld(
+export function fetchDeferredResponse(
   { subject, bytes }: { readonly subject: string; readonly bytes: number },
   sendRequest: SendRequest,
   clock: Clock,

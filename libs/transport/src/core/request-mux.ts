@@ -10,7 +10,7 @@ import {
   type Fragmenter,
   type FragmentPart,
 } from "./fragment";
-import { fetchHeld, heldBytesOf } from "./answer-part-server";
+import { fetchDeferredResponse, deferredResponseSize } from "./answer-part-server";
 import { withoutFragment, type Reassembler } from "./reassembler";
 
 /** A timeout may be reported this much later, so that close deadlines share a timer. */
@@ -135,7 +135,7 @@ export class RequestMux {
       return this.#sendRemainingParts(request, headers[ACCEPT_HEADER], message.reply);
     const header = headers?.[FRAGMENT_HEADER];
     if (header === undefined) return this.#finishWithResponse(request, message, headers);
-    const deferredBytes = heldBytesOf(headers);
+    const deferredBytes = deferredResponseSize(headers);
     if (deferredBytes !== undefined) return this.#fetchDeferred(request, deferredBytes, message);
     const fragment = decodeFragment(header);
     if (fragment === undefined) return;
@@ -178,7 +178,7 @@ export class RequestMux {
     if (reply === undefined) return;
     request.deadline = Infinity;
     const sendRequest = this.request.bind(this);
-    fetchHeld({ subject: reply, bytes }, sendRequest, this.dependencies.clock, (payload) => {
+    fetchDeferredResponse({ subject: reply, bytes }, sendRequest, this.dependencies.clock, (payload) => {
       if (payload === undefined) this.#finish(request, { kind: "no-answer", why: "timeout" });
       else this.#finishWithResponse(request, { payload, isLasting: true }, withoutFragment(headers));
     });

@@ -18,7 +18,7 @@ import type {
   TransportStatus,
 } from "../transport";
 import { encodeFragment, FRAGMENT_HEADER, Fragmenter, type FragmentPart } from "./fragment";
-import { announceHeld, ResponsePartServer, partsOf, type HeldParts } from "./answer-part-server";
+import { deferredResponseHeaders, ResponsePartServer, partsOf, type DeferredParts } from "./answer-part-server";
 import { InstanceSubjects } from "./instance-subjects";
 import { PacedResponses, type Sending } from "./paced-answers";
 import { Reassembler, type RequestRoom } from "./reassembler";
@@ -207,7 +207,7 @@ export class TransportCore implements Transport {
   /** Announces a deferred response, and serves its parts. Returns false unless `subject` is the reply subject of a request, because only a requester can fetch the parts. */
   #announce(
     subject: string,
-    { scope, parts, bytes }: { readonly scope: string; readonly parts: HeldParts; readonly bytes: number },
+    { scope, parts, bytes }: { readonly scope: string; readonly parts: DeferredParts; readonly bytes: number },
     options: PublishOptions | undefined,
   ): boolean {
     if (!isRequestReplySubject(subject)) return false;
@@ -215,7 +215,7 @@ export class TransportCore implements Transport {
       this.#removeReceiver(scope),
     );
     this.#receivers.set(scope, server);
-    const headers = { ...options?.headers, ...announceHeld(bytes) };
+    const headers = { ...options?.headers, ...deferredResponseHeaders(bytes) };
     return this.#link.send(subject, EMPTY_BYTES, `${this.#link.inbox}.${scope}`, headers);
   }
 

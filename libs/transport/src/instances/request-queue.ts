@@ -4,9 +4,9 @@ import type { RoutedRequest } from "./routed-request";
 
 export interface RequestQueueOptions {
   /** A request that has found no instance for this time, or for half of its timeout, ends as "not-sent". Default: at its timeout. */
-  readonly holdMs?: number;
+  readonly queueTimeoutMs?: number;
   /** Returns the "not-sent" result for such a request, with its reason. */
-  readonly resultOfHeld?: (subject: string) => RequestResult;
+  readonly queueTimeoutResult?: (subject: string) => RequestResult;
 }
 
 /** The requests of a `Route` that wait for an instance, oldest first. A callback may add or remove requests while the queue is being processed. */
@@ -31,7 +31,7 @@ export class RequestQueue {
 
   /** Returns the time at which the request expires. */
   add(request: RoutedRequest, now: Instant): Instant {
-    const { holdMs: queueTimeoutMs } = this.options;
+    const { queueTimeoutMs } = this.options;
     const remainingMs = request.deadline - now;
     const expiresAt = now + (queueTimeoutMs === undefined ? remainingMs : Math.min(queueTimeoutMs, remainingMs / 2));
     this.#expiryByRequest.set(request, expiresAt);
@@ -57,7 +57,7 @@ export class RequestQueue {
   expire(now: Instant): void {
     for (const [request, expiresAt] of [...this.#expiryByRequest]) {
       if (expiresAt > now || !this.remove(request)) continue;
-      request.callback(this.options.resultOfHeld?.(this.subject) ?? { kind: "not-sent" });
+      request.callback(this.options.queueTimeoutResult?.(this.subject) ?? { kind: "not-sent" });
     }
   }
 }

@@ -58,8 +58,8 @@ function subtractSize(op: ResponseOp, bytes: number): number {
 }
 
 /** Estimates the bytes of the key-values that a response keeps in memory until it is sent. */
-export function heldBytesOf(op: ResponseOp): number {
-  if (op.kind === "txn") return op.response.responses.reduce((sum, inner) => sum + heldBytesOf(inner), 0);
+export function retainedResponseBytes(op: ResponseOp): number {
+  if (op.kind === "txn") return op.response.responses.reduce((sum, inner) => sum + retainedResponseBytes(inner), 0);
   return kvsOf(op).reduce((sum, { key, value }) => sum + key.length + value.length + KEY_VALUE_BYTES, 0);
 }
 

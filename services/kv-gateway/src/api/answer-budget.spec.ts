@@ -22,9 +22,9 @@ describe("AnswerBudget", () => {
     grow("a", a, 80);
     grow("b", b, 90);
     grow("c", c, 30);
-    expect([results, budget.held]).toEqual([["a ok"], 80]);
+    expect([results, budget.usedBytes]).toEqual([["a ok"], 80]);
     a.release();
-    expect([results, budget.held]).toEqual([["a ok", "b ok"], 90]);
+    expect([results, budget.usedBytes]).toEqual([["a ok", "b ok"], 90]);
     b.release();
     expect(results).toEqual(["a ok", "b ok", "c ok"]);
   });
@@ -52,7 +52,7 @@ describe("AnswerBudget", () => {
     expect(results.slice(3)).toEqual(["c gave-way", "a ok", "b ok"]);
     a.release();
     b.release();
-    expect(budget.held).toBe(0);
+    expect(budget.usedBytes).toBe(0);
   });
 
   it("lets responses behind the first one hold a quarter, so that little work can be lost", () => {
@@ -65,7 +65,7 @@ describe("AnswerBudget", () => {
     grow("a", a, 40);
     expect(results).toEqual(["a ok", "b ok", "a ok"]);
     grow("a", a, 5, true);
-    expect([results.slice(3), budget.held]).toEqual([["a ok", "b ok"], 95]);
+    expect([results.slice(3), budget.usedBytes]).toEqual([["a ok", "b ok"], 95]);
   });
 
   it("serves another client before the many responses of one, and a short response at once", () => {
@@ -106,10 +106,10 @@ describe("AnswerBudget", () => {
           };
           for (const parts of responses) read(parts, budget.open(ONE), 0);
           for (let steps = 0; ready.length > 0 && steps < 1000; steps += 1) {
-            expect(budget.held).toBeLessThanOrEqual(112);
+            expect(budget.usedBytes).toBeLessThanOrEqual(112);
             ready.splice((picks.next().value as number) % ready.length, 1)[0]!();
           }
-          expect([sent, budget.held, budget.hasWaiting]).toEqual([responses.length, 0, false]);
+          expect([sent, budget.usedBytes, budget.hasWaiting]).toEqual([responses.length, 0, false]);
         },
       ),
       { numRuns: 300 },
@@ -125,7 +125,7 @@ describe("AnswerBudget", () => {
     b.release();
     b.release();
     a.release();
-    expect([results, budget.held]).toEqual([["a ok"], 0]);
+    expect([results, budget.usedBytes]).toEqual([["a ok"], 0]);
   });
 
   it("never refuses a whole response, and lets one above the limit wait until it is alone", () => {
@@ -137,7 +137,7 @@ describe("AnswerBudget", () => {
     grow("b", b, 4);
     expect(results).toEqual(["a ok"]);
     a.release();
-    expect([results, budget.held]).toEqual([["a ok", "whole ok"], 101]);
+    expect([results, budget.usedBytes]).toEqual([["a ok", "whole ok"], 101]);
     whole.release();
     expect(results).toEqual(["a ok", "whole ok", "b ok"]);
   });

@@ -98,12 +98,12 @@ export class ResponseBudget {
   }
 
   /** The bytes in use by all responses. */
-  get held(): number {
+  get usedBytes(): number {
     return this.#largeBytes + this.#smallBytes;
   }
 
   /** Returns the bytes in use by the large responses of one connection. */
-  heldBy(flow: Share): number {
+  usedBytesOf(flow: Share): number {
     return this.#byConnection.get(connectionOf(flow)) ?? 0;
   }
 
@@ -251,7 +251,7 @@ export class ResponseBudget {
 
   #countLarge({ share: flow }: Holder, bytes: number): void {
     this.#largeBytes += bytes;
-    const usedBytes = this.heldBy(flow) + bytes;
+    const usedBytes = this.usedBytesOf(flow) + bytes;
     if (usedBytes === 0) this.#byConnection.delete(connectionOf(flow));
     else this.#byConnection.set(connectionOf(flow), usedBytes);
   }
@@ -295,6 +295,6 @@ export function respondWithReservation(
 ): void {
   let isRetained = false;
   const release = (): void => reservation.release();
-  done({ kind: "ok", bytes, ...remainder, hold: { keep: () => void (isRetained = true), release } });
+  done({ kind: "ok", bytes, ...remainder, memoryHandle: { keep: () => void (isRetained = true), release } });
   if (!isRetained) release();
 }

@@ -34,7 +34,7 @@ export class StreamingSlots {
     const release = (): void => {
       globalSlot.release();
       connectionSlot.release();
-      if (connectionBudget.held === 0 && this.#byConnection.get(connection) === connectionBudget) this.#byConnection.delete(connection);
+      if (connectionBudget.usedBytes === 0 && this.#byConnection.get(connection) === connectionBudget) this.#byConnection.delete(connection);
     };
     connectionSlot.takeAll(FETCHING_BYTES, () => globalSlot.takeAll(FETCHING_BYTES, () => admitted({ release })));
   }

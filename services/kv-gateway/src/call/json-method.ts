@@ -38,7 +38,7 @@ export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod
     }
     return method(request, context, (outcome) => {
       if (outcome.kind === "failed") return done(outcome);
-      const { bytes, hold } = outcome;
+      const { bytes, memoryHandle: hold } = outcome;
       if (bytes.length <= SYNC_JSON_BYTES_MAX)
         return done(jsonOutcome(messages.response, bytes, context.json));
       hold?.keep();

@@ -37,12 +37,12 @@ export type CallOutcome =
        * close it.
        */
       readonly json?: JsonText;
-      /** Set together with `hold` for a large response to a batch, or to a range whose caller takes parts: the data after `bytes`. */
+      /** Set together with `memoryHandle` for a large response to a batch, or to a range whose caller takes parts: the data after `bytes`. */
       readonly chunks?: JoinedBytes;
       /** Set for a response to a batch that is too large for one message. `bytes` is empty. The receiver must close it. */
       readonly stream?: AnswerStream;
       /** Set for a large response: the receiver must use it if it keeps `bytes` after the callback. */
-      readonly hold?: ResponseMemoryHandle | undefined;
+      readonly memoryHandle?: ResponseMemoryHandle | undefined;
     }
   | { readonly kind: "failed"; readonly failure: RequestFailure };
 
@@ -194,7 +194,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
    * @param isImmutable True if `bytes` never change, so that the receiver needs no copy.
    */
   succeed(bytes: Uint8Array, next?: Uint8Array, isImmutable = false): void {
-    this.#settle({ kind: "ok", bytes, next, hold: isImmutable ? UNBUDGETED : undefined });
+    this.#settle({ kind: "ok", bytes, next, memoryHandle: isImmutable ? UNBUDGETED : undefined });
   }
 
   /**

@@ -8,7 +8,7 @@ import { withClient } from "../connection/connection";
 import { requireReachable } from "../connection/retries";
 import { interruptible } from "../terminal/interruption";
 import { parseOutputFormat, type OutputFormat } from "../output/output-format";
-import { hold, printKeys } from "./lock-command";
+import { holdUntilLost, printKeys } from "./lock-command";
 import { wholeNumber } from "../terminal/whole-number";
 
 interface ElectFlags extends OutputFlags {
@@ -50,7 +50,7 @@ async function campaign(
   signal: AbortSignal,
 ): Promise<number> {
   await using leadership = await election.campaign(value, { signal });
-  await hold(client, leadership, format, signal);
+  await holdUntilLost(client, leadership, format, signal);
   if (leadership.lost.aborted) throw new CommandError(messageOf(leadership.lost.reason));
   return 0;
 }

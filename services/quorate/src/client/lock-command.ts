@@ -35,7 +35,7 @@ export function lockCommand(dialect: Dialect): Command {
         interruptible(async (signal) => {
           await using lock = await client.mutex(name, { ttlSeconds }).lock({ signal });
           const [program, ...args] = command;
-          if (program === undefined) await hold(client, lock, format, signal);
+          if (program === undefined) await holdUntilLost(client, lock, format, signal);
           const exitCode = program === undefined ? 0 : await runUnderLock(lock, [program, ...args], dialect);
           if (lock.lost.aborted) throw new CommandError(messageOf(lock.lost.reason));
           return exitCode;
@@ -45,7 +45,7 @@ export function lockCommand(dialect: Dialect): Command {
 }
 
 /** Prints the key of a lock or a leadership, and waits until it is lost or `signal` is aborted. */
-export async function hold(
+export async function holdUntilLost(
   client: QuorateClient,
   { key, lost }: Pick<HeldLock, "key" | "lost">,
   format: OutputFormat,

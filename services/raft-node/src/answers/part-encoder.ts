@@ -2,7 +2,7 @@ import type { ActorRef, Clock } from "@quorate/base";
 import { UnreadRanges, type LeaseId, type ResponseOp, type Revision } from "@quorate/mvcc";
 import type { StateMachine } from "@quorate/state-machine";
 import {
-  heldBytesOf,
+  retainedResponseBytes,
   leaseKeyParts,
   PART_BYTES,
   responseParts,
@@ -34,10 +34,10 @@ interface OpenResponse {
   /** The oldest revision that it reads; Infinity if all its key-values are in memory. */
   readonly revision: Revision;
   /** The bytes of the key-values that were read before the response was opened. They stay in memory until it is closed. */
-  readonly heldBytes: number;
+  readonly bufferedBytes: number;
   readonly begunAt: number;
   /** Until this time the physical compaction must keep `revision` for this response. */
-  heldUntil: number;
+  pinnedUntil: number;
   totalBytes: number;
   encoded: number;
   wanted: number;
@@ -89,13 +89,13 @@ export class PartEncoder {
   get neededRevision(): number {
     const now = this.dependencies.clock.now();
     let oldest = Infinity;
-    for (const { revision, heldUntil } of this.#open.values())
+    for (const { revision, pinnedUntil: heldUntil } of this.#open.values())
       if (now < heldUntil) oldest = Math.min(oldest, revision);
     return oldest;
   }
 
   /** The bytes of the key-values that open responses keep in memory. */
-  get heldBytes(): number {
+  get bufferedBytes(): number {
     return this.#bufferedBytes;
   }
 
@@ -104,7 +104,7 @@ export class PartEncoder {
     return this.#add(
       responseParts(response, this.#ranges),
       oldestRevisionRead(response),
-      heldBytesOf(response),
+      retainedResponseBytes(response),
     );
   }
 
@@ -150,9 +150,9 @@ export class PartEncoder {
       id,
       parts,
       revision,
-      heldBytes: bufferedBytes,
+      bufferedBytes,
       begunAt: clock.now(),
-      heldUntil: clock.now() + FIRST_REQUEST_TIMEOUT_MS,
+      pinnedUntil: clock.now() + FIRST_REQUEST_TIMEOUT_MS,
       totalBytes: 0,
       encoded: 0,
       wanted: 0,
@@ -169,7 +169,7 @@ export class PartEncoder {
     if (wanted === undefined) return this.#close(response);
     const { idle, all } = RESPONSE_PIN_MS;
     const progressedAt = wanted > response.wanted ? this.dependencies.clock.now() : response.begunAt;
-    response.heldUntil = Math.min(response.begunAt + all, Math.max(response.heldUntil, progressedAt + idle));
+    response.pinnedUntil = Math.min(response.begunAt + all, Math.max(response.pinnedUntil, progressedAt + idle));
     response.wanted = wanted;
     response.wantsSize ||= wantsSize === true;
     if (wanted > 0 || response.wantsSize) this.#started.add(response);
@@ -190,7 +190,7 @@ export class PartEncoder {
 
   #close(response: OpenResponse): void {
     response.parts.return();
-    this.#bufferedBytes -= response.heldBytes;
+    this.#bufferedBytes -= response.bufferedBytes;
     this.#open.delete(response.id);
     this.#started.delete(response);
     this.#due.delete(response);

@@ -103,7 +103,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     } = dependencies;
     this.dependencies = { ...dependencies, meters, written };
     const applied = (batch: Applied): void => this.#onBatchApplied(batch);
-    const unsentResponseBytes = (): number => this.#parts.heldBytes;
+    const unsentResponseBytes = (): number => this.#parts.bufferedBytes;
     this.#entries = new EntryApplier(options, { ...this.dependencies, applied, unsentResponseBytes });
     this.#syncBatch = state.store.batch();
     const encoder = new ResponseEncoder(options);

@@ -1,6 +1,6 @@
 import { VirtualTime } from "@quorate/base";
 import type { ApplierMessage } from "../messages/applier-messages";
-import { APPLY_HOLD_MS, ApplyBatcher } from "./apply-batcher";
+import { APPLY_DELAY_MS, ApplyBatcher } from "./apply-batcher";
 
 function apply(index: number, { type = "command", bytes = 1, isAnswered: hasResponse = false } = {}): ApplierMessage {
   const entries = [{ index, term: 1, type, chain: 0, data: new Uint8Array(bytes) }];
@@ -22,17 +22,17 @@ function holding() {
 describe("ApplyBatcher", () => {
   it("applies a stream of entries in batches, and an entry after a pause at once", () => {
     const { clock, held, told } = holding();
-    clock.advance(APPLY_HOLD_MS);
+    clock.advance(APPLY_DELAY_MS);
     held.tell(apply(4));
     expect(told).toEqual(["2 3"]);
-    clock.advance(2 * APPLY_HOLD_MS);
+    clock.advance(2 * APPLY_DELAY_MS);
     held.tell(apply(5));
     expect(told).toEqual(["2 3", "4", "5"]);
   });
 
   it.each([
     [5, 80],
-    [15, APPLY_HOLD_MS],
+    [15, APPLY_DELAY_MS],
   ])("applies entries that come %d ms apart in a batch every %d ms", (gapMs, batchMs) => {
     const { clock, held, told } = holding();
     for (let index = 4; index < 4 + 2400 / gapMs; index += 1) {

@@ -3,7 +3,7 @@ import type { Entry, Term } from "@quorate/raft";
 import type { ApplierMessage, ApplyMessage } from "../messages/applier-messages";
 
 /** How long entries that nobody waits for may stay unapplied, in milliseconds. */
-export const APPLY_HOLD_MS = 20;
+export const APPLY_DELAY_MS = 20;
 /** Under load, when entries arrive less than `gapMs` apart, they may stay unapplied for the longer `delayMs`. */
 const UNDER_LOAD = { gapMs: 10, delayMs: 80 };
 /** A batch of this size gains nothing by growing further. */
@@ -31,7 +31,7 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
   tell(message: ApplierMessage): void {
     if (message.kind === "apply" && this.#canWait(message)) {
       if (this.#timer !== undefined) return this.#buffer(message);
-      this.#startTimer(APPLY_HOLD_MS);
+      this.#startTimer(APPLY_DELAY_MS);
     }
     if (message.kind === "feed") this.#isWatched = message.mode === "full" || message.mode === "events";
     if ("minIndex" in message) this.#awaitedIndex = Math.max(this.#awaitedIndex, message.minIndex);
@@ -65,7 +65,7 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
     this.#timer = this.dependencies.clock.setTimer(delayMs, () => {
       this.#timer = undefined;
       const { length } = this.#entries;
-      if (length > 0) this.#startTimer(length * UNDER_LOAD.gapMs > delayMs ? UNDER_LOAD.delayMs : APPLY_HOLD_MS);
+      if (length > 0) this.#startTimer(length * UNDER_LOAD.gapMs > delayMs ? UNDER_LOAD.delayMs : APPLY_DELAY_MS);
       this.#flush();
     });
   }

@@ -31,7 +31,7 @@ function start(gapMs = 1) {
   const time = new VirtualTime();
   const sent: Envelope[] = [];
   const peers = { send: (envelopes: readonly Envelope[]): void => void sent.push(...envelopes) };
-  const notices = new CommitNotices({ holdMs: 10 }, { clock: time, peers });
+  const notices = new CommitNotices({ delayMs: 10 }, { clock: time, peers });
   /** Returns the messages sent since the last call: receiver, and either commit and number of entries, or the kind. */
   const taken = (): unknown[] =>
     sent

@@ -1,10 +1,10 @@
 import type { Clock, Instant } from "@quorate/base";
 import type { AppendMessage, Envelope, LogIndex, MemberId } from "@quorate/raft";
-import { HeldMessages, type PeerSender } from "./held-messages";
+import { DelayedMessages, type PeerSender } from "./held-messages";
 
 export interface CommitNoticesOptions {
   /** How long a notice waits for an append that replaces it, in milliseconds. */
-  readonly holdMs: number;
+  readonly delayMs: number;
 }
 
 /**
@@ -15,7 +15,7 @@ export interface CommitNoticesOptions {
  * - A notice about an entry that is not a command. A client that has just changed the membership may ask any member for it.
  */
 export class CommitNotices {
-  readonly #delayed: HeldMessages;
+  readonly #delayed: DelayedMessages;
   /** For each follower: the last entry that is not a command, and whose commit the follower does not know yet. */
   readonly #urgentIndexes = new Map<MemberId, LogIndex>();
   #entriesSentAt: Instant = -Infinity;
@@ -26,8 +26,8 @@ export class CommitNotices {
     private readonly options: CommitNoticesOptions,
     private readonly dependencies: { readonly clock: Clock; readonly peers: PeerSender },
   ) {
-    this.#averageGapMs = options.holdMs;
-    this.#delayed = new HeldMessages(options.holdMs, dependencies.clock, dependencies.peers);
+    this.#averageGapMs = options.delayMs;
+    this.#delayed = new DelayedMessages(options.delayMs, dependencies.clock, dependencies.peers);
   }
 
   send(envelopes: readonly Envelope[]): void {
@@ -42,7 +42,7 @@ export class CommitNotices {
       const { to, message } = envelope;
       if (message.kind !== "append") return true;
       const canWait = this.#canWait(to, message);
-      if (canWait) this.#delayed.hold(envelope);
+      if (canWait) this.#delayed.delay(envelope);
       else this.#delayed.drop((notice) => notice.to === to);
       return !canWait;
     });
@@ -56,7 +56,7 @@ export class CommitNotices {
   #updateAverageGap(now: Instant): void {
     // Notices wait only while the average gap is short. A gap counts only up to a limit, so one long pause ends the waiting, but about a
     // dozen frequent writes bring it back.
-    const gapMs = Math.min(now - this.#entriesSentAt, 4 * this.options.holdMs);
+    const gapMs = Math.min(now - this.#entriesSentAt, 4 * this.options.delayMs);
     this.#averageGapMs += (gapMs - this.#averageGapMs) / 8;
     this.#entriesSentAt = now;
   }
@@ -65,7 +65,7 @@ export class CommitNotices {
     const last = entries.findLast(({ type }) => type !== "command");
     if (last !== undefined) this.#urgentIndexes.set(to, last.index);
     if (entries.length > 0) return false;
-    if (commit < (this.#urgentIndexes.get(to) ?? Infinity)) return this.#averageGapMs < this.options.holdMs / 2;
+    if (commit < (this.#urgentIndexes.get(to) ?? Infinity)) return this.#averageGapMs < this.options.delayMs / 2;
     this.#urgentIndexes.delete(to);
     return false;
   }

@@ -128,12 +128,12 @@ export class Consensus implements ActorRef<RaftMessage> {
     this.peers = this.#linkPeers();
     const heartbeatMs = tickMs * raft.heartbeatTicks;
     this.#heartbeats = new HeartbeatSaver(
-      { memberId: raft.memberId, holdMs: HEARTBEAT_DELAY_MS, heartbeatMs },
+      { memberId: raft.memberId, delayMs: HEARTBEAT_DELAY_MS, heartbeatMs },
       { clock, peers: this.peers },
     );
     this.#heartbeats.configured(initialConfiguration(dependencies));
     this.#commitNotices = new CommitNotices(
-      { holdMs: COMMIT_NOTICE_DELAY_MS },
+      { delayMs: COMMIT_NOTICE_DELAY_MS },
       { clock, peers: this.#heartbeats },
     );
     this.leaderNotices = new LeaderNotices(

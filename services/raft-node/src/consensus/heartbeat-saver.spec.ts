@@ -10,7 +10,7 @@ class Leader {
   readonly time = new VirtualTime();
   readonly #sent: Envelope[] = [];
   readonly saver = new HeartbeatSaver(
-    { memberId: A, holdMs: 10, heartbeatMs: 100 },
+    { memberId: A, delayMs: 10, heartbeatMs: 100 },
     { clock: this.time, peers: { send: (envelopes) => void this.#sent.push(...envelopes) } },
   );
   #round = 0;

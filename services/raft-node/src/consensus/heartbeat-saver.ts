@@ -1,12 +1,12 @@
 import type { Clock, Instant } from "@quorate/base";
 import { majorityOf } from "@quorate/quorum";
 import type { Configuration, Envelope, MemberId, Message } from "@quorate/raft";
-import { HeldMessages, type PeerSender } from "./held-messages";
+import { DelayedMessages, type PeerSender } from "./held-messages";
 
 export interface HeartbeatSaverOptions {
   readonly memberId: MemberId;
   /** How long the quickest members may take to answer before the others are asked as well, in milliseconds. */
-  readonly holdMs: number;
+  readonly delayMs: number;
   /** Every member gets a heartbeat at least this often, in milliseconds. */
   readonly heartbeatMs: number;
 }
@@ -42,7 +42,7 @@ class PeerLatency {
 /** Sends fewer heartbeats while linearizable reads are frequent. Each such read needs a round of heartbeats, but only a majority must answer it. So the round goes at once only to the quickest followers that make a majority with the leader. The other followers get it if those take long, or if they have had no heartbeat for a while. To Raft, a heartbeat that was delayed or dropped looks like a late or lost message. */
 export class HeartbeatSaver {
   readonly #latencies = new Map<MemberId, PeerLatency>();
-  readonly #delayed: HeldMessages;
+  readonly #delayed: DelayedMessages;
   /** The other voters. If this is empty, no heartbeat is delayed. */
   #otherVoters: readonly MemberId[] = [];
   /** How many of them make a majority with this member. */
@@ -53,7 +53,7 @@ export class HeartbeatSaver {
     private readonly dependencies: { readonly clock: Clock; readonly peers: PeerSender },
   ) {
     const { clock, peers } = dependencies;
-    this.#delayed = new HeldMessages(options.holdMs, clock, {
+    this.#delayed = new DelayedMessages(options.delayMs, clock, {
       send: (due) => {
         for (const { to } of due) this.#latencyOf(to).sent(clock.now());
         peers.send(due);
@@ -83,7 +83,7 @@ export class HeartbeatSaver {
       // A heartbeat that travels with another message to the same member costs next to nothing.
       const isAlone = !envelopes.some((other) => other.to === to && other !== envelope);
       if (isAlone && !isDue && !quickest.includes(to)) {
-        this.#delayed.hold(envelope);
+        this.#delayed.delay(envelope);
         return false;
       }
       this.#delayed.drop((delayed) => delayed.to === to);

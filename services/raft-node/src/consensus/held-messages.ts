@@ -6,12 +6,12 @@ export interface PeerSender {
 }
 
 /** Delays at most one message for each member, and sends it after `delayMs` unless it was dropped before. */
-export class HeldMessages {
+export class DelayedMessages {
   readonly #delayed = new Map<MemberId, { readonly envelope: Envelope; readonly until: Instant }>();
   readonly #timer: DeadlineTimer;
 
   constructor(
-    private readonly holdMs: number,
+    private readonly delayMs: number,
     private readonly clock: Clock,
     private readonly peers: PeerSender,
   ) {
@@ -19,8 +19,8 @@ export class HeldMessages {
   }
 
   /** Delays a message. If it replaces another, it keeps that one's deadline. Otherwise frequent messages would never be sent. */
-  hold(envelope: Envelope): void {
-    const until = this.#delayed.get(envelope.to)?.until ?? this.clock.now() + this.holdMs;
+  delay(envelope: Envelope): void {
+    const until = this.#delayed.get(envelope.to)?.until ?? this.clock.now() + this.delayMs;
     this.#delayed.set(envelope.to, { envelope, until });
     this.#timer.setBy(until);
   }

@@ -18,7 +18,7 @@ function start() {
   const time = new VirtualTime();
   const published: FeedSpan[] = [];
   const feed = new FeedPositionBatcher(
-    { holdMs: 10 },
+    { delayMs: 10 },
     { clock: time, publish: (held) => void published.push(held) },
   );
   return { time, feed, taken: () => published.splice(0) };

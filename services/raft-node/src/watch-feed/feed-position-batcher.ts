@@ -4,7 +4,7 @@ import type { FeedSpan } from "@quorate/wire";
 
 export interface FeedPositionBatcherOptions {
   /** How long a span may wait for the next one, in milliseconds. */
-  readonly holdMs: number;
+  readonly delayMs: number;
 }
 
 /** Batches the feed for fan-outs without watchers. That feed only tells them the position of the store, which is not urgent. So several spans are published as one. Call `flush` before publishing anything that must come after them. */
@@ -25,7 +25,7 @@ export class FeedPositionBatcher {
   add(span: FeedSpan, traces?: RevisionTraces): void {
     traces?.forEach((traceparent, revision) => (this.#traces ??= new Map()).set(revision, traceparent));
     this.#span = { ...span, prevRevision: (this.#span ?? span).prevRevision };
-    this.#timer ??= this.dependencies.clock.setTimer(this.options.holdMs, () => this.flush());
+    this.#timer ??= this.dependencies.clock.setTimer(this.options.delayMs, () => this.flush());
   }
 
   flush(): void {

@@ -102,9 +102,9 @@ export class FeedServer {
     private readonly dependencies: FeedServerDependencies,
   ) {
     this.#subscribers = new FeedReaders(dependencies.subjects.feed(options.memberId));
-    this.#election = new PublisherElection({ holdMs: PUBLISHER_TTL_MS, requestMs: PUBLISHER_REQUEST_MS });
+    this.#election = new PublisherElection({ ttlMs: PUBLISHER_TTL_MS, requestMs: PUBLISHER_REQUEST_MS });
     this.#positionBatcher = new FeedPositionBatcher(
-      { holdMs: POSITION_DELAY_MS },
+      { delayMs: POSITION_DELAY_MS },
       { clock: dependencies.clock, publish: (span, traces) => this.#publishBare(span, traces) },
     );
   }

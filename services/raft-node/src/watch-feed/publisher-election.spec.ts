@@ -14,7 +14,7 @@ function claim(source: SourceId, published = 0, holds = false) {
 
 /** An election on a node that has led long enough to elect any candidate. */
 function newElection(): PublisherElection {
-  const election = new PublisherElection({ holdMs: 100, requestMs: 30 });
+  const election = new PublisherElection({ ttlMs: 100, requestMs: 30 });
   election.handleRequest(claim(a), term, -30);
   return election;
 }

@@ -23,7 +23,7 @@ export class PublisherElection {
   constructor(
     private readonly options: {
       /** How long a publisher that does not ask again stays elected, in milliseconds. */
-      readonly holdMs: number;
+      readonly ttlMs: number;
       /** Every fan-out asks within this many milliseconds. */
       readonly requestMs: number;
     },
@@ -48,7 +48,7 @@ export class PublisherElection {
     }
     if (this.#publisher !== undefined && now >= this.#expiresAt) this.#publisher = source;
     if (this.#publisher === undefined && (holds || now >= this.#openToAllFrom)) this.#publisher = source;
-    if (this.#publisher === source) this.#expiresAt = now + this.options.holdMs;
+    if (this.#publisher === source) this.#expiresAt = now + this.options.ttlMs;
     return { holder: this.#publisher, published: this.#published };
   }
 }

@@ -9,7 +9,7 @@ import type { Subjects } from "@quorate/wire";
 /** The result of the last election: whether this fan-out publishes event subjects, and how far they are published. */
 export interface PublisherElectionMessage {
   readonly kind: "publisher-election";
-  readonly held: boolean;
+  readonly isElected: boolean;
   /** The revision up to which events are published. 0: unknown. */
   readonly published: Revision;
 }
@@ -70,10 +70,10 @@ export class EventPublisher {
 
   /** Stops publishing. The events up to `revision` are not published later either. */
   silence(hub: WatchHub | undefined, revision: Revision): void {
-    this.elected(hub, { kind: "publisher-election", held: false, published: revision });
+    this.elected(hub, { kind: "publisher-election", isElected: false, published: revision });
   }
 
-  elected(hub: WatchHub | undefined, { held: isElected, published }: PublisherElectionMessage): void {
+  elected(hub: WatchHub | undefined, { isElected, published }: PublisherElectionMessage): void {
     if (published > this.#published) this.#published = published;
     if (hub === undefined) return;
     if (!isElected) return this.#close(hub);

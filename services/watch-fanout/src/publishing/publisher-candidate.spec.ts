@@ -29,7 +29,7 @@ class Bench {
       this.time.setTimer(this.respondAfterMs, () => node.publish(reply!, response));
     });
     new PublisherCandidate(
-      { source, renewMs: 1000, responseTimeoutMs: 1000, holdMs: HOLD_MS },
+      { source, renewMs: 1000, responseTimeoutMs: 1000, leaseMs: HOLD_MS },
       {
         transport: network.connect("fanout"),
         subjects,
@@ -38,7 +38,7 @@ class Bench {
         findLeader: () => undefined,
         published: () => 0 as Revision,
         fanout: {
-          tell: ({ held }: PublisherElectionMessage) => void this.told.push({ at: this.time.now(), held }),
+          tell: ({ isElected: held }: PublisherElectionMessage) => void this.told.push({ at: this.time.now(), held }),
         },
       },
     );

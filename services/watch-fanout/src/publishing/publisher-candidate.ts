@@ -21,7 +21,7 @@ export interface PublisherCandidateOptions {
    * How long this fan-out goes on publishing without a response. The leader must wait at least as long before it elects another
    * one, so that there is only one publisher.
    */
-  readonly holdMs: number;
+  readonly leaseMs: number;
 }
 
 export interface PublisherCandidateDependencies {
@@ -71,8 +71,8 @@ export class PublisherCandidate {
       if (response?.holder === undefined) return this.#onNoResponse();
       const isElected = response.holder === source;
       // The lease counts from the request. The leader counts from its arrival, which is later.
-      this.#leaseExpiresAt = isElected ? sentAt + this.options.holdMs : -Infinity;
-      this.dependencies.fanout.tell({ kind: "publisher-election", held: isElected, published: response.published });
+      this.#leaseExpiresAt = isElected ? sentAt + this.options.leaseMs : -Infinity;
+      this.dependencies.fanout.tell({ kind: "publisher-election", isElected, published: response.published });
     });
   }
 
@@ -80,7 +80,7 @@ export class PublisherCandidate {
     const { clock, fanout, findLeader } = this.dependencies;
     findLeader(); // the known leader may be out of date
     if (clock.now() >= this.#leaseExpiresAt)
-      fanout.tell({ kind: "publisher-election", held: false, published: 0 as Revision });
+      fanout.tell({ kind: "publisher-election", isElected: false, published: 0 as Revision });
   }
 }
 

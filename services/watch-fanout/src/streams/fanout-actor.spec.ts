@@ -442,7 +442,7 @@ describe("FanoutActor", () => {
     it("publishes no event subject for a change right after authentication was turned on", () => {
       const { actor, follow, lead, told } = start();
       follow({ authVersion: authVersionOf(NO_AUTH) });
-      actor.receive({ kind: "publisher-election", held: true, published: revision });
+      actor.receive({ kind: "publisher-election", isElected: true, published: revision });
       actor.receive(feedOf(11, authVersionOf(NO_AUTH)));
       expect(told()).toEqual([expect.stringContaining(".event.")]);
       const authVersion = authVersionOf(on);
@@ -551,7 +551,7 @@ describe("FanoutActor", () => {
 
   it("publishes no event subjects while authentication is on", () => {
     const { actor, follow, logged } = start();
-    const elected = { kind: "publisher-election", held: true, published: revision } as const;
+    const elected = { kind: "publisher-election", isElected: true, published: revision } as const;
     const publishing = (): string[] => logged.filter((line) => line.includes("event subjects"));
     follow({ isAuthEnabled: true });
     for (let at = 0; at < 3; at += 1) actor.receive(elected);

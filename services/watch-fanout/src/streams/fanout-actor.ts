@@ -308,13 +308,13 @@ export class FanoutActor implements Actor<FanoutMessage> {
   }
 
   #onElection(message: PublisherElectionMessage): void {
-    const isSuppressed = message.held && this.areEventsForbidden;
+    const isSuppressed = message.isElected && this.areEventsForbidden;
     if (isSuppressed && !this.#isPublishingSuppressed)
       this.dependencies.logger.warn(
         "authentication is on, so event subjects are silent: use watches, or choose keys with --event-prefixes",
       );
     this.#isPublishingSuppressed = isSuppressed;
-    this.#eventPublisher.elected(this.#hub, { ...message, held: message.held && !isSuppressed });
+    this.#eventPublisher.elected(this.#hub, { ...message, isElected: message.isElected && !isSuppressed });
   }
 
   #onFeedLost(): void {

@@ -132,7 +132,7 @@ export class RangeSlices implements Abandonable {
     // the size of the range. The key-values stay in that buffer, unless they would keep much more memory alive than they take.
     const { kvs } = page;
     const isZeroCopy =
-      outcome.hold !== undefined &&
+      outcome.memoryHandle !== undefined &&
       this.#nextRequestKind === "keys" &&
       kvs.length >= ZERO_COPY_FRACTION_MIN * kvs.buffer.byteLength;
     this.#processPage(isZeroCopy ? page : { ...page, kvs: new Uint8Array(kvs) }, outcome.next);

@@ -91,14 +91,14 @@ describe("a Range whose response comes in slices", () => {
     const kept: CallOutcome[] = [];
     ask({}, (outcome) => {
       kept.push(outcome);
-      if (outcome.kind === "ok") outcome.hold!.keep();
+      if (outcome.kind === "ok") outcome.memoryHandle!.keep();
     });
     const [first] = kept;
     if (first?.kind !== "ok") throw new Error("The first answer has room");
     const later: string[] = [];
     ask({}, ({ kind }) => later.push(kind));
     expect(later).toEqual([]);
-    first.hold!.release();
+    first.memoryHandle!.release();
     time.advance(5000);
     expect(later).toEqual(["ok"]);
     expect(range({})).toMatchObject([{ count: 100 }]);
@@ -133,12 +133,12 @@ describe("a Range whose response comes in slices", () => {
     send({}, note("other"), { client: { protocol: "grpc", address: "other:1" } });
     time.advance(5000);
     expect(responded.toSorted()).toEqual([...Array<string>(6).fill("many 100"), "other 100"]);
-    expect([responded.indexOf("other 100") <= 2, responses.held]).toEqual([true, 0]);
+    expect([responded.indexOf("other 100") <= 2, responses.usedBytes]).toEqual([true, 0]);
   });
 
   describe("for a caller that takes parts", () => {
     const from = (address: string) => ({ takesParts: true, client: { protocol: "grpc", address } }) as const;
-    const keep = (outcome: CallOutcome) => void (outcome.kind === "ok" && outcome.hold?.keep());
+    const keep = (outcome: CallOutcome) => void (outcome.kind === "ok" && outcome.memoryHandle?.keep());
 
     /** A list of all keys has about 1900 bytes. Its members count the requests for parts. */
     function counting(bytesMax: number) {
@@ -176,8 +176,8 @@ describe("a Range whose response comes in slices", () => {
 
   it("stops waiting at its deadline, and over NATS after a minute", () => {
     const { send, ask, time, responseBudget: responses } = build(100, 10, 2100);
-    ask({}, (outcome) => void (outcome.kind === "ok" && outcome.hold?.keep()));
-    const { held } = responses;
+    ask({}, (outcome) => void (outcome.kind === "ok" && outcome.memoryHandle?.keep()));
+    const { usedBytes: held } = responses;
     const ends: string[] = [];
     const note = (outcome: CallOutcome) => ends.push(outcome.kind === "ok" ? "ok" : outcome.failure.code);
     send({}, note, { timeoutMs: 20_000 });
@@ -187,7 +187,7 @@ describe("a Range whose response comes in slices", () => {
       [0, 1, 2],
       ["timeout", "timeout"],
     ]);
-    expect([responses.held, responses.hasWaiting]).toEqual([held, false]);
+    expect([responses.usedBytes, responses.hasWaiting]).toEqual([held, false]);
   });
 
   it("sends a sorted range that was put off in a request of its own", () => {
@@ -205,7 +205,7 @@ describe("a Range whose response comes in slices", () => {
     for (const node of nodes) {
       node.read = (read) => (turns-- > 0 ? unread.read(read) : store.read(read));
     }
-    ask({}, (outcome) => void (outcome.kind === "ok" && outcome.hold?.keep()));
+    ask({}, (outcome) => void (outcome.kind === "ok" && outcome.memoryHandle?.keep()));
     expect(turns).toBe(-1);
     turns = 0;
     time.advance(5000);

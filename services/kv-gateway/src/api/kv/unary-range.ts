@@ -94,7 +94,7 @@ export class UnaryRange implements Abandonable {
   /** Returns how many more bytes the connection may use for joined responses. */
   #connectionAllowance(): number {
     const { responseBudget } = this.dependencies;
-    return this.#takesParts ? responseBudget.bytesMax / 2 - responseBudget.heldBy(shareOf(this.#call.context)) : Infinity;
+    return this.#takesParts ? responseBudget.bytesMax / 2 - responseBudget.usedBytesOf(shareOf(this.#call.context)) : Infinity;
   }
 
   #startStallTimer(): void {
@@ -215,7 +215,7 @@ export class UnaryRange implements Abandonable {
   }
 
   /** Responds with a large response that arrived in one slice. It has the same memory limits as one that is joined. */
-  #respondLarge({ bytes, hold }: Extract<CallOutcome, { readonly kind: "ok" }>, reservation: MemoryReservation): void {
+  #respondLarge({ bytes, memoryHandle: hold }: Extract<CallOutcome, { readonly kind: "ok" }>, reservation: MemoryReservation): void {
     const done = (outcome: CallOutcome): void => this.#done(outcome);
     if (bytes.length > responseSizeLimit(this.#call.context, this.dependencies.responseBudget)) {
       reservation.release();

@@ -79,7 +79,7 @@ describe("LockApi", () => {
     await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
     await bench.pass();
-    bench.store.hold();
+    bench.store.pauseDeliveries();
     await bench.revoke(1n);
     await bench.revoke(2n);
     expect(keyOf(second)).toBeUndefined();

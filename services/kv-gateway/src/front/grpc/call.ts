@@ -184,7 +184,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
       operationNamed(this.options.name)?.large !== "request"
     )
       return;
-    stream.holdsWindow = true;
+    stream.isWindowFrozen = true;
     this.#isLarge = true;
     largeRequests.enter(this, bytes, shareOfSender(sender));
   }
@@ -192,7 +192,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
   #trackIncomplete(bytes: number): void {
     const { incomplete: incompleteRequests } = this.dependencies;
     this.#isIncomplete = bytes > 0;
-    if (bytes > 0) incompleteRequests?.hold(this, bytes);
+    if (bytes > 0) incompleteRequests?.track(this, bytes);
     else incompleteRequests?.release(this);
   }
 

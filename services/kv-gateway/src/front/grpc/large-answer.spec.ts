@@ -32,7 +32,7 @@ describe("a large response in lent memory", () => {
             }),
           );
           const hold = { keep: () => undefined, release: () => undefined };
-          done({ kind: "ok", bytes, hold });
+          done({ kind: "ok", bytes, memoryHandle: hold });
           return undefined;
         },
       },

@@ -26,7 +26,7 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
           return call.end(definite("unreadable-message", "grpc: no message was sent"));
         pending = method(request, context, (outcome) => {
           if (outcome.kind === "failed") return call.end(outcome.failure);
-          const { bytes, chunks, hold: memoryHandle } = outcome;
+          const { bytes, chunks, memoryHandle } = outcome;
           parts = outcome.parts;
           if (!call.isOpen) return parts?.close(); // the client has left while its response waited for memory
           // A large response is sent without a copy. It counts as memory in use until the client has it.

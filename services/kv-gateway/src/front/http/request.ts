@@ -136,7 +136,7 @@ export function readBody(
     else if (open) {
       compactLast(chunks);
       chunks.push(chunk);
-      if (bytes !== contentLength) incompleteRequests.hold(incompleteRequest, bytes);
+      if (bytes !== contentLength) incompleteRequests.track(incompleteRequest, bytes);
     }
     if (bytes > DISCARD_FACTOR * bytesMax) request.destroy();
   });
@@ -144,7 +144,7 @@ export function readBody(
   request.on("close", () => finish("gone"));
   // The time for the body begins with the end of the headers. Most bodies come with them, and need no timer.
   process.nextTick(() => {
-    if (open && bytes !== contentLength) incompleteRequests.hold(incompleteRequest, bytes > bytesMax ? 0 : bytes);
+    if (open && bytes !== contentLength) incompleteRequests.track(incompleteRequest, bytes > bytesMax ? 0 : bytes);
   });
 }
 

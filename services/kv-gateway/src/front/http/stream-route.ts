@@ -187,7 +187,7 @@ class HttpStream implements StreamSink, IncompleteRequest {
     const { incomplete: incompleteRequests } = this.dependencies;
     const { partialBytes } = this.#splitter;
     // While the stream is paused, the client can't send the rest of its object.
-    if (partialBytes > 0 && !this.#isPaused) incompleteRequests.hold(this, partialBytes);
+    if (partialBytes > 0 && !this.#isPaused) incompleteRequests.track(this, partialBytes);
     else incompleteRequests.release(this);
   }
 

@@ -98,7 +98,7 @@ describe("batches of small calls with large responses", () => {
     for (const given of waiting) transport.publishPaced!(...given);
     expect((await responses).flat().filter(hasPrevious)).toHaveLength(batches * calls);
     for (let turn = 0; turn < 10; turn += 1) await bench.step();
-    expect(bench.parts.gateway.responseBudget.held).toBe(0);
+    expect(bench.parts.gateway.responseBudget.usedBytes).toBe(0);
   });
 
   it("are read only as the client fetches them, if the response is too large for one message", async () => {

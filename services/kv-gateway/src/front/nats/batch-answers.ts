@@ -69,7 +69,7 @@ export class BatchResponseCollector {
     this.done({ kind: "ok", bytes: encodeBatchResponse(this.#responses) });
   }
 
-  #buffer(index: number, isRange: boolean, { bytes, parts, hold: memoryHandle }: CallOutcome & { kind: "ok" }): BatchCallResult {
+  #buffer(index: number, isRange: boolean, { bytes, parts, memoryHandle }: CallOutcome & { kind: "ok" }): BatchCallResult {
     if (parts !== undefined && isRange && parts.totalBytes > RESPONSE_BYTES_MAX) {
       parts.close();
       return toFailedResponse(definite("answer-too-large"));

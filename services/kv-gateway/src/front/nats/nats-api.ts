@@ -233,7 +233,7 @@ export class NatsApi {
   }
 
   /** Publishes a response. A large one counts as memory in use until it has left this process. */
-  #send(reply: string, { bytes, chunks, stream, hold: memoryHandle }: OkOutcome, options: PublishOptions): boolean {
+  #send(reply: string, { bytes, chunks, stream, memoryHandle }: OkOutcome, options: PublishOptions): boolean {
     const { transport } = this;
     if (stream !== undefined) {
       if (options.whole !== true && transport.publishStream?.(reply, stream, options) === true) return true;

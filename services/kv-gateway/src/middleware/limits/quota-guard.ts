@@ -41,7 +41,7 @@ export class QuotaGuard {
       share: (uses) => this.#broadcast({ rates: { sender: id, uses } }),
     });
     const limits = (): Map<string, number> => (this.#watcherLimits ??= collectWatcherLimits(view));
-    this.watchers = new WatcherQuotas(id, { ...dependencies, held, limits });
+    this.watchers = new WatcherQuotas(id, { ...dependencies, countOpenWatchers: held, limits });
     view.onChange(() => {
       this.#watcherLimits = undefined;
       this.watchers.limitsChanged();
