@@ -1,7 +1,7 @@
 // Goal: the leadership goes where the priorities say, and that never costs a write. Method: three real members on virtual time.
 import { hexId, utf8 } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
-import { encodeMembershipOrder } from "@quorate/wire";
+import { encodeMembershipChangeRequest } from "@quorate/wire";
 import { SmallCluster } from "./small-cluster";
 
 const KEY = utf8("k");
@@ -13,7 +13,7 @@ function clusterWith(seed: number, ...priorities: number[]): SmallCluster {
 }
 
 function moveLeader(cluster: SmallCluster, to: MemberId): void {
-  const request = encodeMembershipOrder({ order: { kind: "move-leader", to }, skipHealthCheck: false });
+  const request = encodeMembershipChangeRequest({ operation: { kind: "move-leader", to }, skipHealthCheck: false });
   const subject = cluster.subjects.node(cluster.leader.id, "membership");
   cluster.network.connect(`mover-${hexId(to)}`).request(subject, request, { timeoutMs: 3000 }, () => undefined);
 }

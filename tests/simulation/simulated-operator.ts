@@ -5,7 +5,7 @@ import type { ClusterMember, MembershipChange } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import {
   decodeNodeResponse,
-  encodeMembershipOrder,
+  encodeMembershipChangeRequest,
   type MembershipChangeRequest,
   type NodeMember,
   type Subjects,
@@ -85,7 +85,7 @@ export class SimulatedOperator {
     action: OperatorAction,
     pick: number,
     members: readonly NodeMember[],
-  ): MembershipChangeRequest["order"] | undefined {
+  ): MembershipChangeRequest["operation"] | undefined {
     const pickFrom = (ids: readonly MemberId[]): MemberId => ids[pick % ids.length]!;
     const voters = members.filter(hasVote).map(({ id }) => id);
     const learners = members.filter((member) => !hasVote(member)).map(({ id }) => id);
@@ -114,15 +114,15 @@ export class SimulatedOperator {
     return spare && clusterMember(spare.id);
   }
 
-  #change(change: MembershipChange): MembershipChangeRequest["order"] {
+  #change(change: MembershipChange): MembershipChangeRequest["operation"] {
     const { prng } = this.dependencies;
     const changeId = BigInt(prng.next()) * 0x1_0000n + 1n;
     return { kind: "change", request: { changeId, change } };
   }
 
-  #send(to: MemberId, request: MembershipChangeRequest["order"]): void {
+  #send(to: MemberId, request: MembershipChangeRequest["operation"]): void {
     const { transport, subjects } = this.dependencies;
-    const payload = encodeMembershipOrder({ order: request, skipHealthCheck: false });
+    const payload = encodeMembershipChangeRequest({ operation: request, skipHealthCheck: false });
     transport.request(subjects.node(to, "membership"), payload, { timeoutMs: 3000 }, (result) => {
       if (result.kind !== "answer") return;
       const response = decodeNodeResponse(result.payload);

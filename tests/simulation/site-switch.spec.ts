@@ -1,7 +1,7 @@
 // Goal: a switch ends with all votes at one site, and loses nothing, whatever interrupts it. Method: six real members on virtual time.
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { standbysOf } from "@quorate/state-machine";
-import { encodeMembershipOrder } from "@quorate/wire";
+import { encodeMembershipChangeRequest } from "@quorate/wire";
 import { HealingCluster } from "./healing-cluster";
 
 const SITES = { n: ["n1", "n2", "n3"], s: ["s1", "s2", "s3"] };
@@ -20,8 +20,8 @@ async function twoSites(seed: number) {
   await cluster.pass(3000);
   const operator = cluster.network.connect("operator");
   const order = (site: string): void => {
-    const payload = encodeMembershipOrder({
-      order: { kind: "site", site, isFailover: false, dryRun: false },
+    const payload = encodeMembershipChangeRequest({
+      operation: { kind: "site", site, isFailover: false, dryRun: false },
       skipHealthCheck: false,
     });
     operator.request(

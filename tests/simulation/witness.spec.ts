@@ -1,6 +1,6 @@
 // Goal: half of the voters go on with a witness, and nothing is lost whatever fails. Method: real members on virtual time.
 import { randomChance, randomInteger, randomPick, textOf } from "@quorate/base";
-import { decodeNodeResponse, encodeMembershipOrder } from "@quorate/wire";
+import { decodeNodeResponse, encodeMembershipChangeRequest } from "@quorate/wire";
 import { HealingCluster } from "./healing-cluster";
 import type { HealingHost } from "./healing-host";
 import { STORE_FAULTS, STORES } from "./simulated-witness";
@@ -36,7 +36,7 @@ async function startCluster(seed: number, voters = 2): Promise<HealingCluster> {
  */
 function requestWitnessAddress(cluster: HealingCluster, address: string): { response?: string } {
   const outcome: { response?: string } = {};
-  const payload = encodeMembershipOrder({ order: { kind: "witness", address }, skipHealthCheck: false });
+  const payload = encodeMembershipChangeRequest({ operation: { kind: "witness", address }, skipHealthCheck: false });
   const subject = cluster.subjects.node(cluster.leader!.member!.id, "membership");
   cluster.network
     .connect(`operator${cluster.time.now()}`)

@@ -16,9 +16,9 @@ export const REPLACED: Ancestor = {
   nextRevision: 1000,
 };
 export const NEW: Lineage = { clusterId: 9n, ancestors: [REPLACED] };
-export const ORDER = { clusterId: 9n, orderedAt: REPLACED_AT };
-export const OUTLIVING = { ...OLD, outlived: [ORDER] };
-export const FENCED: Side = { state: "fenced", clusterId: 8n, otherSide: { ...ORDER, nextRevision: 1000 } };
+export const SUCCESSOR_RECOVERY_ID = { clusterId: 9n, orderedAt: REPLACED_AT };
+export const OUTLIVING = { ...OLD, outlived: [SUCCESSOR_RECOVERY_ID] };
+export const FENCED: Side = { state: "fenced", clusterId: 8n, otherSide: { ...SUCCESSOR_RECOVERY_ID, nextRevision: 1000 } };
 export const SERVING: Side = { state: "serving", clusterId: 9n, otherSide: { clusterId: 8n, orderedAt: 0 } };
 
 export const FAILED_OVER: Ancestor = {
@@ -29,7 +29,7 @@ export const FAILED_OVER: Ancestor = {
   isFailover: true,
 };
 export const AFTER_FAILOVER = { clusterId: 0x19n, ancestors: [FAILED_OVER] };
-export const ORDER_TO_FOLLOW = { lineage: AFTER_FAILOVER, isSource: false };
+export const FOLLOWER_INTENT = { lineage: AFTER_FAILOVER, isSource: false };
 export const REQUEST = {
   clusterId: 0x19n,
   source: OLD,

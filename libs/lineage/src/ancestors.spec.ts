@@ -1,5 +1,5 @@
 import { ancestorsOf, withLossConfirmed } from "./ancestors";
-import { ANY_MARK, orderedAt, type Ancestor, type Lineage } from "./lineage";
+import { ANY_MARK, recoveryConfirmedAt, type Ancestor, type Lineage } from "./lineage";
 import { supersedes } from "./rank-clusters";
 
 it("a recovered cluster replaces its source at the fork, and the ancestors of the source", () => {
@@ -35,6 +35,6 @@ it("--keep ranks a successor above a predecessor that has outlived it, even by a
   const predecessor: Lineage = { clusterId: 8n, mark: 5, ancestors: [], outlived };
   expect(supersedes(predecessor, successor)).toBe(true);
   const kept = withLossConfirmed(successor, replaced, -1e6);
-  expect(orderedAt(kept)).toBe(replacedAt + 1);
+  expect(recoveryConfirmedAt(kept)).toBe(replacedAt + 1);
   expect([supersedes(kept, predecessor), supersedes(predecessor, kept)]).toEqual([true, false]);
 });

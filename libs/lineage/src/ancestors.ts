@@ -3,7 +3,7 @@ import {
   ANCESTORS_MAX,
   ANY_MARK,
   continuesLog,
-  orderedAt,
+  recoveryConfirmedAt,
   type Ancestor,
   type Fork,
   type Lineage,
@@ -56,7 +56,7 @@ export function ancestorsAfterForce({ ancestors }: Lineage): Ancestor[] {
 
 /** Returns the lineage after `quorate recover --keep`, by which the operator has given up all writes of `otherSide`. */
 export function withLossConfirmed(lineage: Lineage, otherSide: Ancestor, now: number): Lineage {
-  const replacedAt = Math.max(now + KEEP_GRACE_MS, orderedAt(lineage) + 1, (otherSide.replacedAt ?? 0) + 1);
+  const replacedAt = Math.max(now + KEEP_GRACE_MS, recoveryConfirmedAt(lineage) + 1, (otherSide.replacedAt ?? 0) + 1);
   const [source, ...others] = lineage.ancestors;
   const isOtherSide = ({ clusterId }: Ancestor): boolean => clusterId === otherSide.clusterId;
   const confirmed = { ...(lineage.ancestors.find(isOtherSide) ?? otherSide), replacedAt };

@@ -123,12 +123,12 @@ export function awaitedRecovery(
 }
 
 /** Returns when the operator last confirmed a recovery for this cluster, in milliseconds since 1970. Of several successors of one cluster, the latest wins. */
-export function orderedAt({ ancestors }: Pick<Lineage, "ancestors">): number {
+export function recoveryConfirmedAt({ ancestors }: Pick<Lineage, "ancestors">): number {
   return ancestors.reduce((latest, { replacedAt = 0 }) => Math.max(latest, replacedAt), 0);
 }
 
 export function recoveryIdOf(lineage: Lineage): RecoveryId {
-  return { clusterId: lineage.clusterId, orderedAt: orderedAt(lineage) };
+  return { clusterId: lineage.clusterId, orderedAt: recoveryConfirmedAt(lineage) };
 }
 
 /**

@@ -1,4 +1,4 @@
-import { ancestorIn, isSameCluster, orderedAt, type Ancestor, type Lineage } from "./lineage";
+import { ancestorIn, isSameCluster, recoveryConfirmedAt, type Ancestor, type Lineage } from "./lineage";
 
 /** Whether `lineage` has replaced or outlived `other`, and so is the cluster to keep. Members, gateways, `quorate recover` and backups all rank clusters by this relation. It is not a partial order: unrelated clusters supersede each other in neither direction, and after a cancelled recovery three clusters can form a cycle. `quorate recover` refuses to choose then. */
 export function supersedes(lineage: Lineage, other: Lineage): boolean {
@@ -16,7 +16,7 @@ export function replacementOf(successor: Lineage, own: Lineage): Ancestor | unde
   const successorAsAncestor = ancestorIn(own, successor);
   if (isSameCluster(successor, own)) return undefined;
   if ((ownAsAncestor === undefined) !== (successorAsAncestor === undefined)) return ownAsAncestor;
-  const recency = orderedAt(successor) - orderedAt(own) || Number(successor.clusterId - own.clusterId);
+  const recency = recoveryConfirmedAt(successor) - recoveryConfirmedAt(own) || Number(successor.clusterId - own.clusterId);
   if (recency < 0) return undefined;
   if (ownAsAncestor !== undefined) return ownAsAncestor;
   return areSiblings(successor, own)
@@ -35,7 +35,7 @@ function areSiblings(a: Lineage, b: Lineage): boolean {
 /** Whether a cluster has accepted writes after the latest recovery intent that `successor` knows of. */
 export function hasOutlived({ outlived = [] }: Pick<Lineage, "outlived">, successor: Lineage): boolean {
   return outlived.some(
-    (recovery) => recovery.clusterId === successor.clusterId && recovery.orderedAt >= orderedAt(successor),
+    (recovery) => recovery.clusterId === successor.clusterId && recovery.orderedAt >= recoveryConfirmedAt(successor),
   );
 }
 

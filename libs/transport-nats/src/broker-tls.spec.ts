@@ -43,7 +43,7 @@ describe("the probe for handshake_first", () => {
       await using broker = await silentBroker();
       const done = new AbortController();
       jest.useFakeTimers({ doNotFake: ["nextTick", "setImmediate"] });
-      const search = broker.tls.findOrder(5000, done.signal, isReconnect);
+      const search = broker.tls.detectHandshakeOrder(5000, done.signal, isReconnect);
       await jest.advanceTimersByTimeAsync(silentMs).finally(() => jest.useRealTimers());
 
       const connections = await broker.connections();

@@ -127,7 +127,7 @@ export class BrokerTls {
    *
    * @returns True if the running attempt uses the wrong order of handshake and INFO. Later attempts use the right one. Never rejects.
    */
-  async findOrder(timeoutMs: number, signal: AbortSignal, isReconnect: boolean): Promise<boolean> {
+  async detectHandshakeOrder(timeoutMs: number, signal: AbortSignal, isReconnect: boolean): Promise<boolean> {
     const wasHandshakeFirst = this.#isHandshakeFirst;
     const plainInfoCount = this.#plainInfoCount;
     try {

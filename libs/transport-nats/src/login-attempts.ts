@@ -112,7 +112,7 @@ export class LoginAttempts {
   }
 
   /** True if the first attempt uses the wrong order of TLS handshake and INFO. See `BrokerTls.detectHandshakeOrder`. */
-  async hasWrongOrder(): Promise<boolean> {
+  async hasWrongHandshakeOrder(): Promise<boolean> {
     const { tls, first } = this.options;
     return first?.isHandshakeFirst !== tls?.isHandshakeFirst && this.#detectHandshakeOrder(false);
   }
@@ -126,7 +126,7 @@ export class LoginAttempts {
     const { tls } = this.options;
     if (tls === undefined) return false;
     const detection = (this.#orderDetection = new AbortController());
-    const isWrong = await tls.findOrder(connectTimeoutMsOf(this.options), detection.signal, isReconnect);
+    const isWrong = await tls.detectHandshakeOrder(connectTimeoutMsOf(this.options), detection.signal, isReconnect);
     if (this.#orderDetection === detection) this.endSearch();
     return isWrong;
   }

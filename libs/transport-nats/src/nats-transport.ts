@@ -112,7 +112,7 @@ export async function dial(
     }
     const logins = new LoginAttempts(options, clock);
     const connecting = connect(logins.connectionOptions);
-    const orderCheck = logins.hasWrongOrder().then((isWrong) => {
+    const orderCheck = logins.hasWrongHandshakeOrder().then((isWrong) => {
       if (!isWrong) return connecting;
       deadline = Math.min(clock.now(), firstDeadline) + withinMs;
       throw new NoResponseError();

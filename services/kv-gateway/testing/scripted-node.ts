@@ -6,7 +6,7 @@ import {
   decodeCommandBatch,
   decodeLeaseRequest,
   decodeMaintenanceRequest,
-  decodeMembershipOrder,
+  decodeMembershipChangeRequest,
   decodeProposeRequest,
   decodeReadRequest,
   encodeResponsePart,
@@ -52,7 +52,7 @@ export interface RecordedLeaseRequest {
 
 /** Returns the node's response to a request; `undefined`: it does not answer. */
 export type ProposalScript = (proposal: SeenProposal) => NodeResponse | undefined;
-export type OrderScript = (request: MembershipChangeRequest) => NodeResponse | undefined;
+export type MembershipScript = (request: MembershipChangeRequest) => NodeResponse | undefined;
 export type LeaseScript = (request: RecordedLeaseRequest) => NodeResponse | undefined;
 export type ReadScript = (read: SeenRead) => NodeResponse | undefined;
 export type MaintenanceScript = (request: MaintenanceRequest) => NodeResponse | undefined;
@@ -71,7 +71,7 @@ export class ScriptedNode {
   readonly reads: SeenRead[] = [];
   readonly leaseRequests: RecordedLeaseRequest[] = [];
   readonly maintenanceRequests: MaintenanceRequest[] = [];
-  readonly orders: MembershipChangeRequest[] = [];
+  readonly membershipRequests: MembershipChangeRequest[] = [];
   /** The leadership that the node reports. */
   term = 1 as Term;
   leader: MemberId | undefined;
@@ -85,7 +85,7 @@ export class ScriptedNode {
   });
   lease: LeaseScript = ({ queries }) => acceptAll(queries.length);
   maintenance: MaintenanceScript = () => acceptAll(1);
-  order: OrderScript = () => acceptAll(1);
+  membership: MembershipScript = () => acceptAll(1);
   /** The parts of large responses after their headers, by the ids of the responses. */
   readonly largeResponses = new Map<bigint, Uint8Array>();
   /** The bytes of the parts that it has sent. */
@@ -147,9 +147,9 @@ export class ScriptedNode {
       respond(reply, scripted && encodeNodeResponse(scripted));
     });
     transport.subscribe(subjects.node(member, "membership"), ({ payload, reply }) => {
-      const request = decodeMembershipOrder(new Uint8Array(payload));
-      this.orders.push(request);
-      const scripted = this.order(request);
+      const request = decodeMembershipChangeRequest(new Uint8Array(payload));
+      this.membershipRequests.push(request);
+      const scripted = this.membership(request);
       respond(reply, scripted && encodeNodeResponse(scripted));
     });
     transport.subscribe(subjects.node(member, "status"), ({ reply }) => {

@@ -19,13 +19,13 @@ export { prepareTakeover } from "./takeover/prepare";
 export { lockHolder } from "./folder/lock-holder";
 export { becomeUser, ownerOf, type Owner } from "./folder/owner";
 export {
-  carryOutOrder,
-  readOrder,
-  removeOrder,
+  applyRestoreIntent,
+  readRestoreIntent,
+  removeRestoreIntent,
   stage,
   stageFrom,
-  writeOrder,
-  type RecoveryOrder,
+  writeRestoreIntent,
+  type RestoreRecoveryIntent,
 } from "./recovery/recovery-order";
 export { decodeRetiredCopy, RETIRED_COPY } from "./recovery/retired-copy";
 export { isSeenRestore } from "./takeover/seen-restore";

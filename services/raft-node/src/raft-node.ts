@@ -7,7 +7,7 @@ import type { Transport } from "@quorate/transport";
 import type { NodeStatus, StatusReport } from "@quorate/wire";
 import { LargeResponses } from "./answers/large-answers";
 import { ApplyFailures } from "./integrity/apply-failures";
-import { SiteOrders, type SiteOrdersDependencies } from "./sites/site-orders";
+import { SiteRequestHandler, type SiteRequestHandlerDependencies } from "./sites/site-orders";
 import type { AutoCompaction } from "./space/auto-compaction";
 import { autoCompactionTicker } from "./space/auto-compactor";
 import { SpaceAlarm, type QuotaOptions } from "./space/space-alarm";
@@ -94,7 +94,7 @@ export interface RaftNodeDependencies
       | "repaired"
       | "membershipApplied"
     >,
-    Pick<SiteOrdersDependencies, "failover">,
+    Pick<SiteRequestHandlerDependencies, "failover">,
     Pick<NodeWitnessDependencies, "witness">,
     Pick<NodeServerDependencies, "waits" | "backupsReported" | "backupMemory"> {
   /** Returns the part of the machine's status that the process knows. The node adds its own part. */
@@ -163,7 +163,7 @@ export class RaftNode {
   readonly #attributes: AttributePublisher;
   readonly #versionRaiser: ClusterVersionRaise;
   readonly #healer: Healer;
-  readonly #sites: SiteOrders;
+  readonly #sites: SiteRequestHandler;
   readonly #witness: NodeWitness;
   readonly #removalCheck: RemovalCheck | undefined;
   readonly #corruption: CorruptionMonitor;
@@ -298,7 +298,7 @@ export class RaftNode {
         agrees: (member) => this.#corruption.agrees(member),
       },
     );
-    this.#sites = new SiteOrders(
+    this.#sites = new SiteRequestHandler(
       { ancestors: [], ...options.lineage, clusterId },
       {
         ...dependencies,
@@ -486,7 +486,7 @@ export class RaftNode {
     this.#applier.tell({ kind: "keep-history", from: revision });
   }
 
-  get standbys(): SiteOrders["standbys"] {
+  get standbys(): SiteRequestHandler["standbys"] {
     return this.#sites.standbys;
   }
 
@@ -801,8 +801,8 @@ export class RaftNode {
           standbys: this.standbys,
           witness: this.#witness.status,
         }),
-        takeSiteOrder: (order) => this.#sites.take(order),
-        takeWitnessOrder: (address) => this.#witness.changes.take(address),
+        handleSiteRequest: (order) => this.#sites.take(order),
+        handleWitnessRequest: (address) => this.#witness.changes.take(address),
         leaderChosen: (member) => this.#healer.leaderChosen(member),
         directPeers: () => this.#consensus.peers.directPeers,
         expiredLeases: this.#expiredLeases,

@@ -13,7 +13,7 @@ import {
   type OtherCluster,
   type Verdict,
 } from "@quorate/lifecycle";
-import { orderedAt, precedesRecovery } from "@quorate/lineage";
+import { recoveryConfirmedAt, precedesRecovery } from "@quorate/lineage";
 import {
   migrateRecord,
   changeRecord,
@@ -223,7 +223,7 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
   // A state from before a recovery lists the lost voters, and asking them would only prolong the outage.
   const isFirstStart = precedesRecovery(lineage, data.membership);
   if (!isNew && !isFirstStart) await rivalMonitor.checkVoters();
-  const isRecentRecovery = isFirstStart && Date.now() - orderedAt(lineage) < RECENT_RECOVERY_MS;
+  const isRecentRecovery = isFirstStart && Date.now() - recoveryConfirmedAt(lineage) < RECENT_RECOVERY_MS;
   if (!isNew && !isRecentRecovery && data.repairUntil === undefined) await rivalMonitor.awaitPredecessor();
   await data.begin();
 

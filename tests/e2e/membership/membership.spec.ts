@@ -7,7 +7,7 @@ import {
   decodeMembershipResult,
   decodeNodeStatus,
   decodeNodeResponse,
-  encodeMembershipOrder,
+  encodeMembershipChangeRequest,
   Subjects,
   type MembershipChangeRequest,
   type NodeResponse,
@@ -184,11 +184,11 @@ describe("the membership of a running cluster", () => {
   }
 
   /** The response of the present leader. */
-  async function order(order: MembershipChangeRequest["order"]): Promise<NodeResponse> {
+  async function order(order: MembershipChangeRequest["operation"]): Promise<NodeResponse> {
     return eventually("the leader to answer", { withinMs: 15_000, everyMs: 100 }, async () => {
       const { leader } = await statusOf(idOf("n1"));
       if (leader === undefined) return undefined;
-      const data = encodeMembershipOrder({ order, skipHealthCheck: false });
+      const data = encodeMembershipChangeRequest({ operation: order, skipHealthCheck: false });
       const { data: responded } = await caller.request(subject(leader, "membership"), { data }, 10_000);
       const response = decodeNodeResponse(responded);
       return response.kind === "refused" ? undefined : response;

@@ -2,7 +2,7 @@ import { pause } from "@quorate/base";
 import {
   markActive,
   withRecoveryIntent,
-  storedOrderOf,
+  storedRecoveryIntent,
   type QueryResponses,
   type Drawn,
   type DiskState,
@@ -10,7 +10,7 @@ import {
   type Question,
   type Wait,
 } from "@quorate/lifecycle";
-import { awaitedRecovery, orderedAt, precedesRecovery, type Lineage } from "@quorate/lineage";
+import { awaitedRecovery, recoveryConfirmedAt, precedesRecovery, type Lineage } from "@quorate/lineage";
 import type { EntryId, LogIndex } from "@quorate/raft";
 import { withinCluster } from "../../../libs/service/src/one-cluster/cluster-link";
 import { listMembers } from "../../../services/raft-node/src/answers/results";
@@ -105,7 +105,7 @@ export class MachineProcess extends NodeHost {
     ));
     const isFirstStart = precedesRecovery(lineage, membership);
     if (!isNew && !isFirstStart) await monitor.checkVoters();
-    const isFresh = isFirstStart && world.now - orderedAt(lineage) < 60_000;
+    const isFresh = isFirstStart && world.now - recoveryConfirmedAt(lineage) < 60_000;
     const awaitsRecovery = awaitedRecovery(lineage, volume.member!.disks.log.end) !== undefined;
     if (!isNew && !isFresh && !awaitsRecovery) await monitor.awaitPredecessor();
     if (machine.process !== this) return;
@@ -161,12 +161,12 @@ export class MachineProcess extends NodeHost {
     return this.machine.volume.record;
   }
 
-  override hasOrder(): Promise<boolean> {
-    return Promise.resolve(this.machine.volume.order !== undefined);
+  override hasRecoveryIntent(): Promise<boolean> {
+    return Promise.resolve(this.machine.volume.recoveryIntent !== undefined);
   }
 
   override readDirectory(): DiskState {
-    const { record, order, anchor, hasQuarantined } = this.machine.volume;
+    const { record, recoveryIntent: order, anchor, hasQuarantined } = this.machine.volume;
     return {
       ...{
         path: this.givenDir,
@@ -175,7 +175,7 @@ export class MachineProcess extends NodeHost {
         hasQuarantined,
         contents: record.membership.state === "active" ? "member" : "empty",
       },
-      unfinished: (storedOrderOf(record) ?? order) && "recovery-in-place",
+      unfinished: (storedRecoveryIntent(record) ?? order) && "recovery-in-place",
     };
   }
 

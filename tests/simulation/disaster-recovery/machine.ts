@@ -107,9 +107,9 @@ export class Machine {
           },
         },
         {
-          readOrder: () => volume.order,
-          removeOrder: () => {
-            volume.order = undefined;
+          readIntent: () => volume.recoveryIntent,
+          removeIntent: () => {
+            volume.recoveryIntent = undefined;
             afterStep("removes the order");
           },
           corruption: () => undefined,

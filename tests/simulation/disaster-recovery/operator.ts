@@ -1,7 +1,7 @@
 import {
   createInPlaceIntent,
   buildSurvey,
-  keepOrderFor,
+  createKeepIntent,
   lossLines,
   planRecovery,
   type RecoveryIntent,
@@ -127,7 +127,7 @@ export class Operator {
         return;
       }
       // A running member stops for the recovery intent, and carries it out itself.
-      await world.until(() => machine.process === undefined || machine.volume.order === undefined, 20_000);
+      await world.until(() => machine.process === undefined || machine.volume.recoveryIntent === undefined, 20_000);
       if (machine.process === undefined) await machine.continueLog((what) => this.#afterStep(what));
     } catch (error) {
       if (!(error instanceof Crashed)) throw error;
@@ -178,7 +178,7 @@ export class Operator {
         case "order": {
           const intent = this.#createIntent(step.plan, machine);
           events.ordering?.();
-          machine.volume.order = intent;
+          machine.volume.recoveryIntent = intent;
           this.#afterStep("stores the order");
           return undefined;
         }
@@ -190,7 +190,7 @@ export class Operator {
     const { world } = this;
     if (plan.kind === "keep-side") {
       this.#confirm([], [], this.#abandonedSide(plan.otherSide, plan.lineage));
-      return keepOrderFor(plan, world.now);
+      return createKeepIntent(plan, world.now);
     }
     const { chosen, otherSide } = plan;
     if (!plan.isInPlace) throw new HistoryViolation(`the whole data of ${machine.name} can't go on in place`);
@@ -256,7 +256,7 @@ function toRecoveryDirectory({ directory, volume, process }: Machine): RecoveryD
     ids: volume.anchor,
     isSeparateNode: true,
     isRunning: process !== undefined,
-    hasUnfinishedRecovery: volume.order !== undefined,
+    hasUnfinishedRecovery: volume.recoveryIntent !== undefined,
     hasEtcdData: false,
   };
 }

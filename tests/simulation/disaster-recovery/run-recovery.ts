@@ -223,7 +223,7 @@ class RecoveryScenario {
   /** Whether these machines serve as one cluster, under a leader among them. */
   #serves(machines: readonly Machine[]): boolean {
     const leader = machines.find(({ node }) => node?.raftStatus.role === "leader")?.node;
-    const follows = ({ node, volume: { record, order } }: Machine): boolean =>
+    const follows = ({ node, volume: { record, recoveryIntent: order } }: Machine): boolean =>
       node?.isServing === true &&
       record.splitBrain.state === "none" &&
       record.recovery.state !== "applying" &&

@@ -11,7 +11,7 @@ import type { SimulatedMember } from "../simulated-member";
 export class Volume {
   record: MemberRecord = NO_RECORD;
   /** The recovery intent that `quorate recover` has stored. */
-  order: RecoveryIntent | undefined;
+  recoveryIntent: RecoveryIntent | undefined;
   /** The simulated member, which has the log, the state and the anchor. */
   member: SimulatedMember | undefined;
   timeline: TimelineContents & { readonly clusterId?: bigint } = {};

@@ -240,7 +240,7 @@ export class Accidents {
       this.all.killAll();
       this.all.recover(machine);
       for (const other of this.world.machines)
-        if ((other.disk.restoreOrder ?? other.disk.inPlaceIntent) === undefined) other.start();
+        if ((other.disk.stagedRestore ?? other.disk.inPlaceIntent) === undefined) other.start();
     },
     backUp: () => {
       const leader = this.machines.findLast(({ node }) => node?.leads)?.node;
@@ -290,7 +290,7 @@ export class Accidents {
   #copyAsRollback(disk: Disk): Disk {
     for (const origin of this.world.origins) origin.isSound = false;
     this.world.hasCopiedEmptyDisk ||= disk.data === undefined && disk.record.directoryId !== undefined;
-    return copyOf({ ...disk, restoreOrder: undefined });
+    return copyOf({ ...disk, stagedRestore: undefined });
   }
 
   #join(contact: Machine, address?: string): void {

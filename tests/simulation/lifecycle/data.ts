@@ -74,7 +74,7 @@ export interface Disk {
   /** The quarantined copies, as far as they can be read. */
   quarantined?: readonly Disk[];
   /** The restored data that `quorate recover` has staged. */
-  restoreOrder?: Disk | undefined;
+  stagedRestore?: Disk | undefined;
   /** The intent of a recovery in place that `quorate recover` has stored. */
   inPlaceIntent?: RecoveryIntent | undefined;
   /** What etcd's restore has left. The members of one restore share `data.origin`. */

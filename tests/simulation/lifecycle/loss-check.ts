@@ -91,7 +91,7 @@ export function checkWitnessFinding({ chosen, finding }: NewClusterPlan, { disk,
 }
 
 /** Checks a recovery intent whose source the command has chosen, against what is true at that moment. No leader may serve that the command can see, and no copy within its reach may have a write that the chosen one lacks. */
-export function checkOrder(machine: Machine, plan: NewClusterPlan, chosen: Holder, startedAt: number): void {
+export function checkRecoveryIntent(machine: Machine, plan: NewClusterPlan, chosen: Holder, startedAt: number): void {
   const { world } = machine;
   const { origin, log } = chosen.disk.data ?? {};
   // After a disk has gone back in time, nothing tells which copy has more.

@@ -156,7 +156,7 @@ export class Machine {
       disk.record = { ...disk.record, identity: { ...identity!, peers } };
       world.network.changed();
     }
-    const hasOrder = (disk.restoreOrder ?? disk.inPlaceIntent) !== undefined;
+    const hasOrder = (disk.stagedRestore ?? disk.inPlaceIntent) !== undefined;
     const isSteady =
       node.leader &&
       !this.otherCluster &&
@@ -171,7 +171,7 @@ export class Machine {
       ...{
         flags: this.flags,
         record: disk.record,
-        hasOrder,
+        hasRecoveryIntent: hasOrder,
         members,
         memberId: node.id,
       },

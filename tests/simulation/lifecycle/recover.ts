@@ -4,7 +4,7 @@ import {
   admittedIdOf,
   BACKUP,
   createInPlaceIntent,
-  keepOrderFor,
+  createKeepIntent,
   lineageOf,
   NO_RECORD,
   planRecovery,
@@ -24,7 +24,7 @@ import { ancestorsOf, KEEP_GRACE_MS, type Ancestor } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
 import { quarantining } from "./copies";
 import { appliedOf, endOf, firstEntry, lastOf } from "./data";
-import { checkChoice, checkOrder, checkWitnessFinding } from "./loss-check";
+import { checkChoice, checkRecoveryIntent, checkWitnessFinding } from "./loss-check";
 import type { Machine } from "./machine";
 import { clusterOf, localCopies, surveyFrom, type SurveyWithHolders } from "./survey";
 
@@ -126,11 +126,11 @@ export class RecoverCommand {
     if (plan.otherSide !== undefined) confirmLossOfSide(machine, plan.otherSide);
     if (plan.kind === "keep-side") {
       world.recordEvent(`${machine.name} keeps its side`);
-      disk.inPlaceIntent = keepOrderFor(plan, world.now);
+      disk.inPlaceIntent = createKeepIntent(plan, world.now);
       return;
     }
     const holders = this.#copiesBySurvey.get(plan.survey)!;
-    if (this.#isDefault) checkOrder(machine, plan, holders.get(plan.chosen)!, this.#startedAt);
+    if (this.#isDefault) checkRecoveryIntent(machine, plan, holders.get(plan.chosen)!, this.#startedAt);
     if (plan.isInPlace) storeInPlaceIntent(machine, plan, holders);
     else stageRestore(machine, plan, holders);
     if (plan.clone === undefined) world.objects.delete(machine, plan.survey.witnessObjects ?? []);
@@ -188,7 +188,7 @@ function toRecoveryDirectory({ name, disk, node, world, flags }: Machine): Recov
     ids: disk.data ?? flags.givenIds,
     isSeparateNode: world.isSeparateNode,
     isRunning: node !== undefined,
-    hasUnfinishedRecovery: (disk.restoreOrder ?? disk.inPlaceIntent) !== undefined,
+    hasUnfinishedRecovery: (disk.stagedRestore ?? disk.inPlaceIntent) !== undefined,
     hasEtcdData: disk.etcd !== undefined,
   };
 }
@@ -240,7 +240,7 @@ function stageRestore(machine: Machine, plan: NewClusterPlan, holders: CopiesByD
   world.recoveries.push({ origin, writes: lastOf(data).writes });
   world.confirmLoss(origin.replaces);
   world.recordEvent(`${name} is recovered from ${chosen.name} as ${origin.name}`);
-  disk.restoreOrder = {
+  disk.stagedRestore = {
     data: { ...ids, origin, term: 1, commit: 1, starts: 0, log },
     quarantined: quarantining(disk),
     record: {

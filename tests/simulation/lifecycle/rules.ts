@@ -1,4 +1,4 @@
-import { mayBeClone, storedOrderOf, type MemberRecord } from "@quorate/lifecycle";
+import { mayBeClone, storedRecoveryIntent, type MemberRecord } from "@quorate/lifecycle";
 import { isSameCluster, supersedes, type Lineage } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
 import { appliedOf, includes, lastOf, type Origin } from "./data";
@@ -90,7 +90,7 @@ export function checkGivingWay(
   { disk: { data, corruption }, name, world }: NodeMachine,
   record: MemberRecord,
 ): void {
-  const intent = storedOrderOf(record);
+  const intent = storedRecoveryIntent(record);
   const origin = data?.origin;
   if (origin?.isSound !== true || corruption !== undefined) return;
   const until = Math.max(-1, ...world.confirmed.flatMap((loss) => (loss.origin === origin ? loss.until : [])));

@@ -1,5 +1,5 @@
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
-import { withRecoveryIntent, orderFor, storedOrderOf } from "@quorate/lifecycle";
+import { withRecoveryIntent, createSourceIntent, storedRecoveryIntent } from "@quorate/lifecycle";
 import { isVoter } from "@quorate/quorum";
 import { judgeFailover } from "../../../services/raft-node/src/sites/failover-rules";
 import { judgeSwitch, type SiteSurvey } from "../../../services/raft-node/src/sites/site-rules";
@@ -68,7 +68,7 @@ export class SiteOperator {
     // The operator repeats the command, at whatever step the first one is. Its source may be lost meanwhile.
     await this.#advance(randomInteger(prng, 0, 4));
     const source = machines.find(
-      ({ disk }) => storedOrderOf(disk.record)?.isSource ?? disk.record.lineage?.ancestors.length,
+      ({ disk }) => storedRecoveryIntent(disk.record)?.isSource ?? disk.record.lineage?.ancestors.length,
     );
     if (randomChance(prng, 0.5)) source?.end();
     await this.#advance(randomInteger(prng, 0, 4));
@@ -85,7 +85,7 @@ export class SiteOperator {
   }
 }
 
-/** `quorate site failover`, as `SiteOrders` carries it out. @returns The source, unless the command refuses. */
+/** `quorate site failover`, as `SiteRequestHandler` carries it out. @returns The source, unless the command refuses. */
 export function failOver(
   world: World,
   site: string,
@@ -122,7 +122,7 @@ export function failOver(
       proposedFailovers: [clusterId, ...(disk.record.proposedFailovers ?? [])].slice(0, 2),
     };
   const { revision } = appliedOf(data);
-  const intent = orderFor({
+  const intent = createSourceIntent({
     ...{ clusterId, source: lineage, fork: { ...endOf(data), revision }, others, at: world.now },
     ...{ sites: plan.sites, revision: plan.sites && revision + 1, isFailover: true },
   });

@@ -31,7 +31,7 @@ export class Staging {
       copy.disk = {
         ...copyOf(disk),
         data: { ...disk.data!, origin },
-        restoreOrder: undefined,
+        stagedRestore: undefined,
         inPlaceIntent: undefined,
       };
       world.network.isolate(copy);

@@ -6,8 +6,8 @@ import {
   markActive,
   NO_RECORD,
   OBSTACLE_TEXTS,
-  storedOrderOf,
-  withoutOrder,
+  storedRecoveryIntent,
+  withoutRecoveryIntent,
   type QueryResponses,
   type Drawn,
   type Flags,
@@ -100,8 +100,8 @@ export class StartHost implements LifecycleHost {
     this.#steps += 1;
     check(this.#steps < STEPS_MAX, () => `${path} decides without end`);
     let unfinished: UnfinishedWork | undefined;
-    if (disk.restoreOrder) unfinished = "recovery-by-restore";
-    else if (storedOrderOf(disk.record) ?? disk.inPlaceIntent) unfinished = "recovery-in-place";
+    if (disk.stagedRestore) unfinished = "recovery-by-restore";
+    else if (storedRecoveryIntent(disk.record) ?? disk.inPlaceIntent) unfinished = "recovery-in-place";
     else if (disk !== this.#disk) unfinished = "settling";
     const { record, corruption, hasQuarantined, data } = disk;
     const etcd = disk.etcd?.member;
@@ -129,7 +129,7 @@ export class StartHost implements LifecycleHost {
   finish(work: UnfinishedWork): Promise<void> {
     if (work === "initial-backup") return this.#restoreInitialBackup();
     if (work === "recovery-in-place") return this.#finishInPlaceRecovery();
-    if (work === "recovery-by-restore") this.machine.disk = this.machine.disk.restoreOrder!;
+    if (work === "recovery-by-restore") this.machine.disk = this.machine.disk.stagedRestore!;
     this.#disconnect();
     return this.#afterChange(`finishes ${work}`);
   }
@@ -147,7 +147,7 @@ export class StartHost implements LifecycleHost {
     await checkRecordFiles(record, world.isSeparateNode);
     const isRetiring = record.retirement.state === "replaced" && disk.record.retirement.state === "none";
     const isFollowing =
-      storedOrderOf(record)?.isSource === false && disk.record.recovery.state !== "applying";
+      storedRecoveryIntent(record)?.isSource === false && disk.record.recovery.state !== "applying";
     if (isRetiring || isFollowing) checkGivingWay(this.machine, record);
     if (record.agreement !== disk.record.agreement) checkBootstrap(this.machine, record, [...this.met]);
     storeRecord(disk, record, formerId);
@@ -219,7 +219,7 @@ export class StartHost implements LifecycleHost {
   /** Takes the steps of `recoverInPlace`, and may be killed after each. */
   async #finishInPlaceRecovery(): Promise<void> {
     const { disk } = this.machine;
-    const stored = storedOrderOf(disk.record);
+    const stored = storedRecoveryIntent(disk.record);
     const intent = stored ?? disk.inPlaceIntent!;
     this.#disconnect();
     const obstacle = findObstacle(intent, disk, disk.data === undefined ? "unreadable" : this.#logEnd());
@@ -230,7 +230,7 @@ export class StartHost implements LifecycleHost {
       await this.write(afterRecovery(disk.record, intent), formerId);
     }
     if (stored === undefined) disk.inPlaceIntent = undefined;
-    else storeRecord(disk, withoutOrder(disk.record));
+    else storeRecord(disk, withoutRecoveryIntent(disk.record));
     await this.#afterChange(
       obstacle === undefined ? "ends its recovery" : `drops its order: ${OBSTACLE_TEXTS[obstacle]}`,
     );

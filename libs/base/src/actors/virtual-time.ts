@@ -2,7 +2,7 @@ import type { Clock, Scheduler, Timer } from "../clock";
 
 interface ScheduledTask {
   readonly at: number;
-  readonly order: number;
+  readonly sequence: number;
   readonly task: () => void;
   cancelled: boolean;
 }
@@ -25,7 +25,7 @@ export class VirtualTime implements Clock, Scheduler {
   }
 
   setTimer(delayMs: number, task: () => void): Timer {
-    const scheduled: ScheduledTask = { at: this.#now + Math.max(0, delayMs), order: this.#nextSequence, task, cancelled: false };
+    const scheduled: ScheduledTask = { at: this.#now + Math.max(0, delayMs), sequence: this.#nextSequence, task, cancelled: false };
     this.#nextSequence += 1;
     this.#push(scheduled);
     return {
@@ -88,5 +88,5 @@ export class VirtualTime implements Clock, Scheduler {
 }
 
 function runsBefore(a: ScheduledTask, b: ScheduledTask): boolean {
-  return a.at < b.at || (a.at === b.at && a.order < b.order);
+  return a.at < b.at || (a.at === b.at && a.sequence < b.sequence);
 }

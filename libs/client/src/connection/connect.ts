@@ -142,7 +142,7 @@ async function connectToBroker(
     });
   };
   const brokers = {
-    addresses: (): string[] => knownBrokers.inOrder(choice.current.transport.broker?.()?.address),
+    addresses: (): string[] => knownBrokers.failoverOrder(choice.current.transport.broker?.()?.address),
     dial: async (address: string, isOtherWanted: boolean): Promise<DialedConnection> => {
       const broker = knownBrokers.get(address)!;
       // Read the server info over a separate connection, before any secret is sent. Also, `nats` would leave its socket open at a paused broker.

@@ -10,9 +10,9 @@ it("tries announced brokers, then withdrawn ones, then the present one, and forg
   time.advance(3_600_000);
   known.update([broker("present"), broker("announced")]);
 
-  expect(known.inOrder("present")).toEqual(["announced", "withdrawn", "present"]);
+  expect(known.failoverOrder("present")).toEqual(["announced", "withdrawn", "present"]);
   time.advance(600_000);
-  expect(known.inOrder("present")).toEqual(["announced", "present"]);
+  expect(known.failoverOrder("present")).toEqual(["announced", "present"]);
 });
 
 it("keeps the name for a certificate when another connection doesn't know it", () => {

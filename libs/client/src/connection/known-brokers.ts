@@ -43,7 +43,7 @@ export class KnownBrokers {
   }
 
   /** Returns the addresses in the order in which to try them, with the present one last. */
-  inOrder(currentAddress: string | undefined): string[] {
+  failoverOrder(currentAddress: string | undefined): string[] {
     const sortKey = ({ address, withdrawnAt, rank }: KnownBroker): number => {
       if (address === currentAddress) return rank + 2;
       return withdrawnAt < Infinity ? rank + 1 : rank;

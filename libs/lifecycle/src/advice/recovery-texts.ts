@@ -1,7 +1,7 @@
 // The texts that `quorate recover` and `quorate site failover` print.
 import { hexId } from "@quorate/base";
 import {
-  FAILOVER_ORDER_MS,
+  FAILOVER_INTENT_TTL_MS,
   type Alternative,
   type LossReport,
   type LostWrites,
@@ -34,7 +34,7 @@ export const OBSTACLE_TEXTS: Readonly<Record<Obstacle, string>> = {
   corrupt: "its data are corrupt",
   "log-changed": "its log has changed since the order, so it may have a leader",
   retired: "its data are retired",
-  late: `it was ordered more than ${FAILOVER_ORDER_MS / 1000} s ago`,
+  late: `it was ordered more than ${FAILOVER_INTENT_TTL_MS / 1000} s ago`,
 };
 
 export function signOfLifeText(sign: SignOfLife): string {

@@ -7,7 +7,7 @@
  *
  * Each exported function returns `undefined` once the member is where it belongs.
  */
-import { orderedAt, type RecoveryId } from "@quorate/lineage";
+import { recoveryConfirmedAt, type RecoveryId } from "@quorate/lineage";
 import type { BrokerName, StartInput, Greeting, Network, NoGreeting } from "../facts";
 import { clusterIdIn, greeted } from "../observations";
 import { hasRequestedId, withAddresses } from "../record";
@@ -132,7 +132,7 @@ function leaveCancelledRecovery(input: StartInput, current: Network, urls: reado
   const report = responses.sideReports?.find(
     ({ state, about }) => state === "outlived" && about === clusterIdIn(current),
   );
-  if (report === undefined || report.orderedAt < orderedAt(current)) return undefined;
+  if (report === undefined || report.orderedAt < recoveryConfirmedAt(current)) return undefined;
   if (responses.notices === undefined) return ask({ about: "notices" });
   const brokers = flags.brokersOf(current.cluster, report.from);
   const rejoin = servers.flatMap(({ url, brokerCluster }) => (brokerCluster === brokers ? url : []));
@@ -156,7 +156,7 @@ function withoutCancelledBrokers(input: StartInput): StartInput {
 function isCancelled(brokers: BrokerIdentity, input: StartInput): boolean {
   const cancelled = cancelledRecovery(input);
   if (cancelled === undefined || clusterIdIn(brokers) !== cancelled.clusterId) return false;
-  return orderedAt({ ancestors: [], ...brokers }) <= cancelled.orderedAt;
+  return recoveryConfirmedAt({ ancestors: [], ...brokers }) <= cancelled.orderedAt;
 }
 
 function cancelledRecovery({ directory: { record } }: StartInput): RecoveryId | undefined {

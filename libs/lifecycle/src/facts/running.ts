@@ -28,7 +28,7 @@ export interface RunningMember {
 /** Everything on which one review of a running member depends. */
 export interface ReviewInput extends RunningMember {
   /** Whether `quorate recover` has left a recovery intent in the directory. */
-  readonly hasOrder?: boolean;
+  readonly hasRecoveryIntent?: boolean;
   /** Whether a clone of this member's cluster has dialed it lately, to announce that it exists. */
   readonly isCalledByClone?: boolean | undefined;
   /** The responses that the host has collected for this review. `initialMembers` has those of the other voters, which are queried only while this member has no leader. */

@@ -1,4 +1,4 @@
-import { AFTER_FAILOVER, ORDER_TO_FOLLOW } from "../../testing/recovered-cluster";
+import { AFTER_FAILOVER, FOLLOWER_INTENT } from "../../testing/recovered-cluster";
 import { queryStep, next, OFFLINE, RAFT_NODE, RUN, successor, usedWith } from "../../testing/starting-member";
 import { afterRecovery } from "../recovery";
 
@@ -49,7 +49,7 @@ describe("a starting member with data", () => {
   });
 
   it("runs after a failover as a raft-node whose flags have the former id", () => {
-    expect(next(RAFT_NODE, { record: afterRecovery(RUN, ORDER_TO_FOLLOW) })).toMatchObject({
+    expect(next(RAFT_NODE, { record: afterRecovery(RUN, FOLLOWER_INTENT) })).toMatchObject({
       kind: "run",
       lineage: AFTER_FAILOVER,
     });

@@ -5,7 +5,7 @@ import {
   hasOutlived,
   isSameCluster,
   isSourceOf,
-  orderedAt,
+  recoveryConfirmedAt,
   rankedBy,
   recoveryIdOf,
   replacementOf,
@@ -29,7 +29,7 @@ export interface Sighting {
 
 /** A member of a cluster that the operator has put in the place of this one. */
 export interface Successor extends Sighting {
-  readonly order: OtherSide;
+  readonly recovery: OtherSide;
   /** The operator has given up this cluster's writes up to this time. `undefined` if an early build recorded no time. */
   readonly confirmedUntil: number | undefined;
   /** The last entry of this cluster's log that the successor has, if that is known. */
@@ -67,7 +67,7 @@ export function successorsAmong(members: readonly Sighting[], own: Lineage): Suc
       (a, b) =>
         Number(a.fork === undefined) - Number(b.fork === undefined) ||
         (b.confirmedUntil ?? 0) - (a.confirmedUntil ?? 0) ||
-        orderedAt(b.lineage) - orderedAt(a.lineage),
+        recoveryConfirmedAt(b.lineage) - recoveryConfirmedAt(a.lineage),
     );
   return rankedBy(successors, (one, other) => supersedes(one.lineage, other.lineage)).sort(
     (a, b) => Number(hasOutlived(own, a.lineage)) - Number(hasOutlived(own, b.lineage)),
@@ -88,7 +88,7 @@ function toSuccessor(member: Sighting, replaced: Ancestor, own: Lineage): Succes
   const { lineage } = member;
   return {
     ...member,
-    order: { ...recoveryIdOf(lineage), nextRevision: lineage.ancestors[0]?.nextRevision },
+    recovery: { ...recoveryIdOf(lineage), nextRevision: lineage.ancestors[0]?.nextRevision },
     confirmedUntil: replaced.replacedAt,
     fork: replaced.fork,
     // A later recovery may have restored a copy, and so have begun a new log.

@@ -1,4 +1,4 @@
-import { NEW, OLD, ORDER, REPLACED } from "../../testing/recovered-cluster";
+import { NEW, OLD, SUCCESSOR_RECOVERY_ID, REPLACED } from "../../testing/recovered-cluster";
 import { dataUpTo, FORK, IDENTITY, next, RUN } from "../../testing/starting-member";
 import type { MemberRecord } from "../record";
 
@@ -6,7 +6,7 @@ describe("a member of a cancelled recovery, which a leader would admit", () => {
   const record: MemberRecord = {
     ...{ ...RUN, identity: { ...IDENTITY, clusterId: 9n }, addresses: { rejoin: ["http://m2"] } },
     retirement: { state: "replaced", clusterId: 9n },
-    cancellation: { state: "cancelled", recovery: ORDER },
+    cancellation: { state: "cancelled", recovery: SUCCESSOR_RECOVERY_ID },
   };
   const recoveredAt = (index: number) => ({
     clusterId: 11n,

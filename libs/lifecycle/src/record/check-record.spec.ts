@@ -1,5 +1,5 @@
 import { InvariantError } from "@quorate/base";
-import { FENCED, NEW, OLD, ORDER, OUTLIVING, SERVING } from "../../testing/recovered-cluster";
+import { FENCED, NEW, OLD, SUCCESSOR_RECOVERY_ID, OUTLIVING, SERVING } from "../../testing/recovered-cluster";
 import { ADMITTED, IDENTITY, JOINING, RUN } from "../../testing/starting-member";
 import { checkTransitions, statesOf } from "./check-record";
 import { NONE, type MemberRecord } from "./member-record";
@@ -8,7 +8,7 @@ type Change = Partial<MemberRecord>;
 
 const BLANK = { state: "blank" } as const;
 const REJOINS = { addresses: { rejoin: ["http://m2"] } };
-const CANCELLED = { state: "cancelled", recovery: ORDER } as const;
+const CANCELLED = { state: "cancelled", recovery: SUCCESSOR_RECOVERY_ID } as const;
 const retiredAs = (state: "removed" | "replaced") => ({ state, clusterId: 8n });
 const applying = (lineage = NEW) =>
   ({ state: "applying", order: { lineage, isSource: false }, next: "none" }) as const;

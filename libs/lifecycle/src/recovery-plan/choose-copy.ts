@@ -1,4 +1,4 @@
-import { isSameCluster, orderedAt, supersedes, type Ancestor } from "@quorate/lineage";
+import { isSameCluster, recoveryConfirmedAt, supersedes, type Ancestor } from "@quorate/lineage";
 import { findSignOfLife, mostUpToDateFirst, type FoundData, type Survey } from "../recovery";
 import type { RecoveryInput, RecoveryOptions } from "./facts";
 import type { Choice, RecoveryDirectory, SplitBrainSide } from "./plans";
@@ -92,7 +92,7 @@ function findOtherSide({ copies }: Survey, chosen: FoundData): Ancestor | undefi
   const other = copies.find(
     ({ memberId, lineage }) => memberId !== undefined && !isSameCluster(lineage, chosen.lineage),
   )?.lineage;
-  return other && { clusterId: other.clusterId, mark: other.mark, replacedAt: orderedAt(other) };
+  return other && { clusterId: other.clusterId, mark: other.mark, replacedAt: recoveryConfirmedAt(other) };
 }
 
 function findMember(

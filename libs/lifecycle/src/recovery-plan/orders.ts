@@ -3,7 +3,7 @@ import { ANY_MARK, withLossConfirmed } from "@quorate/lineage";
 import { hasVote, isStandby } from "@quorate/quorum";
 import { urlsAfterRecovery } from "../addresses";
 import type { RecoveryIntent } from "../record";
-import { orderFor, type FoundData } from "../recovery";
+import { createSourceIntent, type FoundData } from "../recovery";
 import type { Choice, KeepPlan, NewClusterPlan } from "./plans";
 
 /**
@@ -11,7 +11,7 @@ import type { Choice, KeepPlan, NewClusterPlan } from "./plans";
  *
  * @param confirmedAt The time of the operator's confirmation.
  */
-export function keepOrderFor({ lineage, otherSide }: KeepPlan, confirmedAt: number): RecoveryIntent {
+export function createKeepIntent({ lineage, otherSide }: KeepPlan, confirmedAt: number): RecoveryIntent {
   return { lineage: withLossConfirmed(lineage, otherSide, confirmedAt), isSource: false };
 }
 
@@ -23,7 +23,7 @@ export function keepOrderFor({ lineage, otherSide }: KeepPlan, confirmedAt: numb
  */
 export function createInPlaceIntent(plan: NewClusterPlan, clusterId: bigint, confirmedAt: number): RecoveryIntent {
   const { chosen, revision, otherSide } = plan;
-  const intent = orderFor({
+  const intent = createSourceIntent({
     clusterId,
     source: chosen.lineage,
     fork: { ...chosen.last, revision: chosen.committed?.revision ?? chosen.revision },

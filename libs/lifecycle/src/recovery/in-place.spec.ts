@@ -3,12 +3,12 @@ import { FAILED_OVER, REQUEST } from "../../testing/recovered-cluster";
 import { CORRUPTION, FORK, LINEAGE, RUN } from "../../testing/starting-member";
 import { OBSTACLE_TEXTS } from "../advice";
 import type { DiskState } from "../facts";
-import { afterRecovery, findObstacle, orderFor, type Obstacle } from "./in-place";
+import { afterRecovery, findObstacle, createSourceIntent, type Obstacle } from "./in-place";
 
 describe("the source of a recovery", () => {
   const obstacle = (isFailover: boolean, log: object = {}, directory: Partial<DiskState> = {}) =>
     findObstacle(
-      orderFor({ ...REQUEST, isFailover }),
+      createSourceIntent({ ...REQUEST, isFailover }),
       { record: RUN, ...directory },
       { memberId: 1n, cluster: "c", clusterId: 8n, last: FORK, readAt: 6000, ...log },
     );
@@ -40,7 +40,7 @@ describe("the source of a recovery", () => {
       ...LINEAGE,
       ancestors: [...[4n, 3n, 1n].map((clusterId) => ({ ...FAILED_OVER, clusterId })), { clusterId: 2n }],
     };
-    expect(orderFor({ ...REQUEST, source: lineage, isFailover: true }).lineage.ancestors).toMatchObject(
+    expect(createSourceIntent({ ...REQUEST, source: lineage, isFailover: true }).lineage.ancestors).toMatchObject(
       [8n, 4n, 3n, 1n].map((clusterId) => ({ clusterId })),
     );
   });
@@ -49,11 +49,11 @@ describe("the source of a recovery", () => {
 describe("a member after a recovery in place", () => {
   it("is no longer on its way back from a cancelled recovery", () => {
     const cancellation = { state: "cancelled", recovery: { clusterId: 8n, orderedAt: 1000 } } as const;
-    const record = afterRecovery({ ...RUN, cancellation }, orderFor({ ...REQUEST, isFailover: false }));
+    const record = afterRecovery({ ...RUN, cancellation }, createSourceIntent({ ...REQUEST, isFailover: false }));
     expect(record.cancellation).toEqual({ state: "none" });
   });
 });
 
 it("a recovery in place ends the leases up to the fork", () => {
-  expect(lossIndexOf(orderFor({ ...REQUEST, isFailover: false }).lineage)).toBe(FORK.index);
+  expect(lossIndexOf(createSourceIntent({ ...REQUEST, isFailover: false }).lineage)).toBe(FORK.index);
 });

@@ -20,7 +20,7 @@ import type { QueryResponses, DiskState } from "../facts";
 import { NONE, retirementIn, withAddresses, type RecoveryIntent, type MemberRecord } from "../record";
 
 /** How long the intent of a failover stays valid. A source that has not begun by then drops it, because the operator has probably taken another course. */
-export const FAILOVER_ORDER_MS = 60_000;
+export const FAILOVER_INTENT_TTL_MS = 60_000;
 
 /** The recovery or failover that the operator has confirmed. */
 export interface RecoveryRequest extends Pick<RecoveryIntent, "sites" | "peerUrls" | "formerPeers"> {
@@ -42,7 +42,7 @@ export interface RecoveryRequest extends Pick<RecoveryIntent, "sites" | "peerUrl
 export type Obstacle = "unreadable" | "other-cluster" | "corrupt" | "log-changed" | "retired" | "late";
 
 /** Returns the recovery intent that the source stores. */
-export function orderFor(request: RecoveryRequest): RecoveryIntent {
+export function createSourceIntent(request: RecoveryRequest): RecoveryIntent {
   const { clusterId, source, fork, others, at: confirmedAt, revision, isFailover, sites, peerUrls, formerPeers } = request;
   const [parent, ...olderAncestors] = ancestorsOf(source, fork, others, confirmedAt).map((ancestor) =>
     isFailover && ancestor.replacedAt === confirmedAt ? { ...ancestor, isFailover } : ancestor,
@@ -72,7 +72,7 @@ export function findObstacle(
   if (isFailover !== true) return undefined;
   if (retirementIn(record, clusterId) !== undefined) return "retired";
   // An intent without a revision was stored before the last upgrade.
-  const isLate = nextRevision === undefined || Math.abs(log.readAt - replacedAt) > FAILOVER_ORDER_MS;
+  const isLate = nextRevision === undefined || Math.abs(log.readAt - replacedAt) > FAILOVER_INTENT_TTL_MS;
   return isLate ? "late" : undefined;
 }
 
@@ -97,11 +97,11 @@ export function afterRecovery(record: MemberRecord, intent: RecoveryIntent): Mem
 }
 
 /** Returns the record after its recovery intent was carried out or dropped. */
-export function withoutOrder(record: MemberRecord): MemberRecord {
+export function withoutRecoveryIntent(record: MemberRecord): MemberRecord {
   const { recovery } = record;
   return recovery.state === "applying" ? { ...record, recovery: { state: recovery.next } } : record;
 }
 
-export function storedOrderOf({ recovery }: MemberRecord): RecoveryIntent | undefined {
+export function storedRecoveryIntent({ recovery }: MemberRecord): RecoveryIntent | undefined {
   return recovery.state === "applying" ? recovery.order : undefined;
 }

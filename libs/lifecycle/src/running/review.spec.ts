@@ -32,7 +32,7 @@ describe("a forced member", () => {
 
 describe("a running member", () => {
   it("restarts for an order of `quorate recover`", () => {
-    expect(reviewed({ hasOrder: true })).toEqual({ restarts: true });
+    expect(reviewed({ hasRecoveryIntent: true })).toEqual({ restarts: true });
   });
 
   it("reports another cluster on its brokers at once, and as a rival only if that has a leader", () => {

@@ -28,7 +28,7 @@ export interface Review extends Omit<Reaction, "conflict"> {
 
 /** Decides what a running member does about the other clusters of the same name that it sees. The host calls it periodically. */
 export function review(input: ReviewInput): Review {
-  if (input.hasOrder === true) return { restarts: true };
+  if (input.hasRecoveryIntent === true) return { restarts: true };
   const observations = observe(input);
   const urlsToDial = observations.safeUrls;
   const reaction = reactAsPredecessor(input, observations) ?? reactAsSuccessor(input, observations);

@@ -3,7 +3,7 @@ import {
   greetingOf,
   NEW,
   OLD,
-  ORDER,
+  SUCCESSOR_RECOVERY_ID,
   OUTLIVING,
   reviewedIn,
   sideReport,
@@ -28,7 +28,7 @@ describe("a running member of a predecessor", () => {
   it("goes on without a restart if it has certainly written since the order", () => {
     const review = reviewedIn(OLD, { heard, writes });
     expect(effectsOf(review)).toEqual({
-      changes: [{ kind: "outlive", own: OLD, recovery: ORDER }],
+      changes: [{ kind: "outlive", own: OLD, recovery: SUCCESSOR_RECOVERY_ID }],
       restarts: false,
     });
     expect(recordAfter(review, RUN)).toEqual({ ...RUN, lineage: OUTLIVING });
@@ -69,7 +69,7 @@ describe("a running member of a predecessor", () => {
   });
 
   it("notes where the other side's revisions begin, which the report of a peer doesn't say", () => {
-    const record = { ...RUN, splitBrain: { ...FENCED, otherSide: ORDER } };
+    const record = { ...RUN, splitBrain: { ...FENCED, otherSide: SUCCESSOR_RECOVERY_ID } };
     expect(recordAfter(reviewedIn(OLD, { heard, record }), record).splitBrain).toEqual(FENCED);
   });
 

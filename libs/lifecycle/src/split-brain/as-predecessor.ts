@@ -68,18 +68,18 @@ function deferToNextStart({ record }: RunningMember, { peerUrl, lineage }: Succe
 /** Reacts for a cluster that has outlived its successor. It serves until the successor cancels, or responds that it is in use. */
 function keepServing(member: RunningMember, observations: Observations, successor: Successor): Reaction {
   const isUsed = observations.reports.some(
-    ({ state, from }) => state === "used" && from === successor.order.clusterId,
+    ({ state, from }) => state === "used" && from === successor.recovery.clusterId,
   );
   if (isUsed) return { changes: [changeFor("fence", member.lineage, successor)], restarts: true };
   const state = member.own.hasLeader ? "outlived" : "leaderless";
-  return { conflict: outlivingConflict(member, successor), tells: reportToSuccessor(member, observations, state, successor.order) };
+  return { conflict: outlivingConflict(member, successor), tells: reportToSuccessor(member, observations, state, successor.recovery) };
 }
 
 function stayFenced(member: RunningMember, observations: Observations, otherSide: OtherSide): Reaction {
   const [successor] = observations.successors;
   // A member that a peer has fenced doesn't know the other side's first revision yet.
   const nextRevision =
-    successor?.order.clusterId === otherSide.clusterId ? successor.order.nextRevision : undefined;
+    successor?.recovery.clusterId === otherSide.clusterId ? successor.recovery.nextRevision : undefined;
   if (otherSide.nextRevision === undefined && nextRevision !== undefined)
     return { changes: [{ kind: "fence", own: member.lineage, otherSide: { ...otherSide, nextRevision } }] };
   return {

@@ -1,4 +1,4 @@
-import { orderedAt } from "@quorate/lineage";
+import { recoveryConfirmedAt } from "@quorate/lineage";
 import type { RunningMember } from "../facts";
 import type { HeardReport, Observations } from "../observations";
 import { splitBrainIn } from "../record";
@@ -32,7 +32,7 @@ export function knowsNoWrite({ writes, record }: Pick<RunningMember, "writes" | 
 /** Returns the current report of a predecessor. A report about an earlier recovery intent is out of date: `quorate recover --keep` has given those writes up since. */
 function findPredecessor({ lineage }: RunningMember, { reports }: Observations): HeardReport | undefined {
   if (lineage.ancestors.length === 0) return undefined;
-  const current = reports.filter((report) => report.state !== "used" && report.orderedAt >= orderedAt(lineage));
+  const current = reports.filter((report) => report.state !== "used" && report.orderedAt >= recoveryConfirmedAt(lineage));
   return current.find(({ state }) => state === "outlived") ?? current[0];
 }
 

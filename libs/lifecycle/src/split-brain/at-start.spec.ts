@@ -4,8 +4,8 @@ import {
   FENCED,
   greetingOf,
   NEW,
-  ORDER,
-  ORDER_TO_FOLLOW,
+  SUCCESSOR_RECOVERY_ID,
+  FOLLOWER_INTENT,
   OUTLIVING,
   REPLACED,
 } from "../../testing/recovered-cluster";
@@ -175,7 +175,7 @@ describe("a member that hears of a failover", () => {
 
   it.each([9, 10])("keeps the log of a learner that ends at entry %i", (index) => {
     expect(stepWith(index, true)).toMatchObject({
-      record: { recovery: { state: "applying", order: ORDER_TO_FOLLOW } },
+      record: { recovery: { state: "applying", order: FOLLOWER_INTENT } },
     });
   });
 
@@ -203,7 +203,7 @@ describe("a starting member of a successor that is outlived", () => {
       record: {
         retirement: { state: "replaced" },
         addresses: { rejoin: ["http://m3"] },
-        cancellation: { state: "cancelled", recovery: ORDER },
+        cancellation: { state: "cancelled", recovery: SUCCESSOR_RECOVERY_ID },
       },
     });
   });

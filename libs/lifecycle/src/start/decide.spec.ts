@@ -1,4 +1,4 @@
-import { ORDER_TO_FOLLOW } from "../../testing/recovered-cluster";
+import { FOLLOWER_INTENT } from "../../testing/recovered-cluster";
 import { advised, CORRUPTION, next, RAFT_NODE, RUN, says } from "../../testing/starting-member";
 import { afterRecovery } from "../recovery";
 
@@ -27,7 +27,7 @@ describe("a member with data", () => {
 
   it("warns as a raft-node that has followed a failover, and still has --force-new-cluster", () => {
     expect(
-      advised({ ...RAFT_NODE, forceNewCluster: true }, { record: afterRecovery(RUN, ORDER_TO_FOLLOW) }),
+      advised({ ...RAFT_NODE, forceNewCluster: true }, { record: afterRecovery(RUN, FOLLOWER_INTENT) }),
     ).toMatchObject({
       data: "open",
       warnings: [{ kind: "force-ignored", because: "recovered" }],

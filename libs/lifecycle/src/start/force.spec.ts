@@ -1,4 +1,4 @@
-import { AFTER_FAILOVER, ORDER_TO_FOLLOW } from "../../testing/recovered-cluster";
+import { AFTER_FAILOVER, FOLLOWER_INTENT } from "../../testing/recovered-cluster";
 import {
   advised,
   queryStep,
@@ -69,7 +69,7 @@ describe("--force-new-cluster", () => {
   it("is still ignored after the member has followed a failover", () => {
     const record = afterRecovery(
       { ...RUN, identity: { ...IDENTITY, forced: { clusterId: 8n, token: undefined } } },
-      ORDER_TO_FOLLOW,
+      FOLLOWER_INTENT,
     );
     expect(next({ forceNewCluster: true }, { record })).toMatchObject({ kind: "run", data: "open" });
   });
@@ -150,6 +150,6 @@ describe("--force-new-cluster on a raft-node", () => {
   it("doesn't keep it from following a failover", () => {
     expect(
       next({ ...RAFT_NODE, forceNewCluster: true }, { record: { ...RUN, notedSuccessor: AFTER_FAILOVER } }),
-    ).toMatchObject({ record: { recovery: { state: "applying", order: ORDER_TO_FOLLOW } } });
+    ).toMatchObject({ record: { recovery: { state: "applying", order: FOLLOWER_INTENT } } });
   });
 });

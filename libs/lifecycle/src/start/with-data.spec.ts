@@ -1,4 +1,4 @@
-import { AFTER_FAILOVER, FAILED_OVER, ORDER_TO_FOLLOW } from "../../testing/recovered-cluster";
+import { AFTER_FAILOVER, FAILED_OVER, FOLLOWER_INTENT } from "../../testing/recovered-cluster";
 import {
   advised,
   dataUpTo,
@@ -100,7 +100,7 @@ describe("a member that has followed a failover", () => {
     expect(next({}, {}, { greetings, ownData })).toMatchObject({
       record: { recovery: { state: "applying", order: { mayBeUnlisted: true } } },
     });
-    const record = afterRecovery(RUN, { ...ORDER_TO_FOLLOW, mayBeUnlisted: true });
+    const record = afterRecovery(RUN, { ...FOLLOWER_INTENT, mayBeUnlisted: true });
     const notices = [{ ...LEADER, lineage: AFTER_FAILOVER }];
     const after = (verdict: object) =>
       next({}, { record }, { notices, admission: { ...verdict, requestedId: 1n } });

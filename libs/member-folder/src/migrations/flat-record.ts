@@ -8,7 +8,7 @@ import {
   lineageOf,
   withRecoveryIntent,
   NONE,
-  orderFor,
+  createSourceIntent,
   type RecoveryIntent,
   type MemberRecord,
   type Retired,
@@ -141,7 +141,7 @@ function splitBrainOf({ split }: FlatRecord): MemberRecord["splitBrain"] {
 function toRecoveryIntent(intent: z.infer<typeof FAILOVER_INTENT>, source: Lineage): RecoveryIntent {
   const { clusterId, held: fork, orderedAt: at, abandoned = [] } = intent;
   const others = abandoned.map((id) => ({ clusterId: id, ancestors: [] }));
-  const { lineage, ...rest } = orderFor({
+  const { lineage, ...rest } = createSourceIntent({
     clusterId,
     source,
     fork,

@@ -4,10 +4,10 @@ import type { MemberId, Term } from "@quorate/raft";
 import type { ClusterMember, MembershipChange } from "@quorate/state-machine";
 import {
   decodeMembershipEntry,
-  decodeMembershipOrder,
+  decodeMembershipChangeRequest,
   decodeMembershipResult,
   encodeMembershipEntry,
-  encodeMembershipOrder,
+  encodeMembershipChangeRequest,
   encodeMembershipResult,
   type MembershipChangeRequest,
 } from "./membership";
@@ -76,14 +76,14 @@ describe("membership messages", () => {
   });
 
   it("are decoded from requests to the leader as they were encoded", async () => {
-    const order: fc.Arbitrary<MembershipChangeRequest["order"]> = fc.oneof(
+    const order: fc.Arbitrary<MembershipChangeRequest["operation"]> = fc.oneof(
       fc.record({ kind: kind("change"), request }),
       fc.record({ kind: kind("move-leader"), to: id }),
       fc.record({ kind: kind("witness"), address: fc.string() }),
     );
     await fc.assert(
-      fc.property(fc.record({ order, skipHealthCheck: fc.boolean() }), (sent) => {
-        expect(decodeMembershipOrder(encodeMembershipOrder(sent))).toEqual(sent);
+      fc.property(fc.record({ operation: order, skipHealthCheck: fc.boolean() }), (sent) => {
+        expect(decodeMembershipChangeRequest(encodeMembershipChangeRequest(sent))).toEqual(sent);
       }),
     );
   });
@@ -98,7 +98,7 @@ describe("membership messages", () => {
 
   it.each<[string, () => unknown]>([
     ["a change of an unknown kind", () => decodeMembershipEntry(Uint8Array.of(0xfa, 0x01, 0x00))],
-    ["an order for nothing", () => decodeMembershipOrder(new Uint8Array(0))],
+    ["an order for nothing", () => decodeMembershipChangeRequest(new Uint8Array(0))],
     // add { member { } }
     ["a member without an id", () => decodeMembershipEntry(Uint8Array.of(0x1a, 0x02, 0x0a, 0x00))],
     ["bytes that are no message", () => decodeMembershipEntry(Uint8Array.of(0xff))],

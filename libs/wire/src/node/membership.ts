@@ -13,19 +13,19 @@ import type { MemberId, Term } from "@quorate/raft";
 import type { ClusterMember, MembershipChange, MembershipRequest } from "@quorate/state-machine";
 import { memberOf, wireMember, type NodeMember } from "./node-status";
 import { knownMember, termOf } from "../raft-numbers";
-import type { SiteOrder } from "./site-order";
+import type { SiteChangeRequest } from "./site-order";
 
 const wire = quorate.internal.v1;
 type WireEntry = quorate.internal.v1.MembershipEntry.$Properties;
 
 /** A request to the leader: a membership change or a leadership transfer. */
 export interface MembershipChangeRequest {
-  readonly order:
+  readonly operation:
     | { readonly kind: "change"; readonly request: MembershipRequest }
     | { readonly kind: "move-leader"; readonly to: MemberId }
     /** An empty address removes the witness. */
     | { readonly kind: "witness"; readonly address: string }
-    | SiteOrder;
+    | SiteChangeRequest;
   /** If true, the membership is changed even if too few members would be reachable afterwards. */
   readonly skipHealthCheck: boolean;
 }
@@ -45,7 +45,7 @@ export function decodeMembershipEntry(payload: Uint8Array): MembershipRequest {
   return entryFromWire(decodeMessage("MembershipEntry", wire.MembershipEntry, payload));
 }
 
-export function encodeMembershipOrder({ order: operation, skipHealthCheck }: MembershipChangeRequest): Uint8Array {
+export function encodeMembershipChangeRequest({ operation, skipHealthCheck }: MembershipChangeRequest): Uint8Array {
   if (operation.kind === "site") return wire.MembershipRequest.encode({ site: operation, skipHealthCheck }).finish();
   if (operation.kind === "witness")
     return wire.MembershipRequest.encode({ witness: operation.address, skipHealthCheck }).finish();
@@ -57,21 +57,21 @@ export function encodeMembershipOrder({ order: operation, skipHealthCheck }: Mem
 }
 
 /** @throws {DecodeError} */
-export function decodeMembershipOrder(bytes: Uint8Array): MembershipChangeRequest {
+export function decodeMembershipChangeRequest(bytes: Uint8Array): MembershipChangeRequest {
   const { change, moveLeader, site, witness, skipHealthCheck } = decodeMessage(
     "MembershipRequest",
     wire.MembershipRequest,
     bytes,
   );
-  if (change) return { order: { kind: "change", request: entryFromWire(change) }, skipHealthCheck };
+  if (change) return { operation: { kind: "change", request: entryFromWire(change) }, skipHealthCheck };
   if (moveLeader != null)
-    return { order: { kind: "move-leader", to: memberId(moveLeader) }, skipHealthCheck };
-  if (witness != null) return { order: { kind: "witness", address: witness }, skipHealthCheck };
+    return { operation: { kind: "move-leader", to: memberId(moveLeader) }, skipHealthCheck };
+  if (witness != null) return { operation: { kind: "witness", address: witness }, skipHealthCheck };
   if (site) {
     const isFailover = site.isFailover === true;
     const dryRun = site.dryRun === true;
     return {
-      order: {
+      operation: {
         kind: "site",
         site: site.site ?? "",
         isFailover,

@@ -3,7 +3,7 @@ import { decodeMessage, unsignedId, wireId, quorate } from "@quorate/protocol";
 const { SiteResult } = quorate.internal.v1;
 
 /** An operator's request to move the votes to a site. See `SiteRequest` in `sites.proto`. */
-export interface SiteOrder {
+export interface SiteChangeRequest {
   readonly kind: "site";
   readonly isFailover: boolean;
   /** The site that gets the votes. It is empty for a failover, which selects the site of the reachable members. */

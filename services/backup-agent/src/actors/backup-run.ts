@@ -22,7 +22,7 @@ import { BackupAbortedError, type BackupWriteOptions, type BackupWriter, type Ru
 import { checkEncryption, type EncryptionChoice } from "./encryption-rule";
 import type { HistoryTracker } from "./history-tracker";
 import { inSpan } from "./in-span";
-import { hasOutgrownBase, KEPT_IN_PLACE_REASON, lastOrderIn } from "./stream-rules";
+import { hasOutgrownBase, KEPT_IN_PLACE_REASON, lastRankChangeTime } from "./stream-rules";
 import type { TargetGuard } from "./target-guard";
 
 export interface BackupRunOptions extends EncryptionChoice {
@@ -224,7 +224,7 @@ export class BackupRun {
     // Without its digest, a rollback since that backup would go unseen, and the chain would join two histories.
     if (parent.label !== undefined && parent.endDigest === undefined)
       return this.#makeFullInstead("the lineage of the last backup is lost");
-    if (lastOrderIn(view.lineage) > lastOrderIn(parent.lineage)) return this.#makeFullInstead(KEPT_IN_PLACE_REASON);
+    if (lastRankChangeTime(view.lineage) > lastRankChangeTime(parent.lineage)) return this.#makeFullInstead(KEPT_IN_PLACE_REASON);
     const link = linksOf(catalog.backups).get(parent.id);
     if (link === undefined) return this.#makeFullInstead("a backup that the last one continues is missing");
     const isLong = parent.stream

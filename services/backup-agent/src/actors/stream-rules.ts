@@ -1,6 +1,6 @@
 /** The decisions of a continuous backup: whether its stream may go on, and when it needs a full backup. */
 import { chainInStream, hasKept, type BackupRecord, type Branch } from "@quorate/backup";
-import { isSameCluster, orderedAt, type Lineage } from "@quorate/lineage";
+import { isSameCluster, recoveryConfirmedAt, type Lineage } from "@quorate/lineage";
 import type { ClusterView } from "../source/backup-source";
 
 /** How far a stream has got. */
@@ -21,7 +21,7 @@ export function breakOf(
   const streamLineage = end.lineage;
   const clusterLineage = view.lineage;
   if (!isSameCluster(streamLineage, clusterLineage)) return "the last backup is of another cluster";
-  if (lastOrderIn(clusterLineage) > lastOrderIn(streamLineage)) return KEPT_IN_PLACE_REASON;
+  if (lastRankChangeTime(clusterLineage) > lastRankChangeTime(streamLineage)) return KEPT_IN_PLACE_REASON;
   const isRolledBack = view.appliedIndex >= end.appliedIndex && hasKept(end, view.startLists) === false;
   return isRolledBack || hasLostWrites(end, view)
     ? "the cluster has lost writes that the backups have"
@@ -51,9 +51,9 @@ export function hasLostWrites(
 export const KEPT_IN_PLACE_REASON = "the cluster was kept in place of another one since the last backup";
 
 /** Returns the time of the last recovery or failover that a cluster comes from or has outlived; 0: none. */
-export function lastOrderIn(lineage: Lineage | undefined): number {
+export function lastRankChangeTime(lineage: Lineage | undefined): number {
   if (lineage === undefined) return 0;
-  return (lineage.outlived ?? []).reduce((last, recovery) => Math.max(last, recovery.orderedAt), orderedAt(lineage));
+  return (lineage.outlived ?? []).reduce((last, recovery) => Math.max(last, recovery.orderedAt), recoveryConfirmedAt(lineage));
 }
 
 /** Returns the backups that a restore of the stream's end reads; `undefined` if no full backup leads there. */

@@ -155,7 +155,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
   /** The bytes that the write has stored beyond those of its request. Set with the response. */
   rewrittenBytes = 0;
   /** Numbers the writes in the order in which they were first sent, from 1. */
-  order = 0;
+  sendSequence = 0;
   /** True if a later write of the same connection and key may have taken effect. This one must not be sent again then. */
   isOvertaken = false;
   #done: ((outcome: CallOutcome) => void) | undefined;

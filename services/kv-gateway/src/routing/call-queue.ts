@@ -86,7 +86,7 @@ export class CallQueue<C extends RoutedCall> {
   /** Returns the calls of a refused batch to the head of the queue. The limits don't apply, since the calls were accepted before. */
   putBack(calls: readonly C[]): void {
     for (const call of calls) this.#bytes += call.bytes.length;
-    this.#requeued = [...calls, ...this.#requeued].sort((a, b) => a.order - b.order);
+    this.#requeued = [...calls, ...this.#requeued].sort((a, b) => a.sendSequence - b.sendSequence);
   }
 
   /** Takes the next batch, without settled calls. It is empty if nothing waits. */

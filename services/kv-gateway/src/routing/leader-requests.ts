@@ -1,6 +1,6 @@
 import type { Clock, Instant, Timer } from "@quorate/base";
 import type { RequestResult, Transport } from "@quorate/transport";
-import { encodeMembershipOrder, type MembershipChangeRequest, type Subjects } from "@quorate/wire";
+import { encodeMembershipChangeRequest, type MembershipChangeRequest, type Subjects } from "@quorate/wire";
 import { definite, unknownOutcome, type FailureCode, type RequestFailure } from "../call/request-failure";
 import { LeaderTarget } from "./read-targets";
 import type { LeaderTracker } from "./leader-tracker";
@@ -77,8 +77,8 @@ export class LeaderRequests {
       return done({ kind: "failed", failure: definite(refusalCode) });
     const request: PendingRequest = {
       ...limits,
-      payload: encodeMembershipOrder(change),
-      repeatable: change.order.kind === "change",
+      payload: encodeMembershipChangeRequest(change),
+      repeatable: change.operation.kind === "change",
       startedAt: this.clock.now(),
       done,
       uncertain: false,

@@ -10,7 +10,7 @@ import {
   decodeStatusWithMetrics,
   decodeStatusWithTimeline,
   encodeNodeQuestion,
-  encodeMembershipOrder,
+  encodeMembershipChangeRequest,
   NODE_QUESTIONS,
   NODE_STATUSES,
   type ExpiredLeaseList,
@@ -24,7 +24,7 @@ import {
   type StatusWithMetrics,
   type StatusWithReports,
   type StatusWithTimeline,
-  type SiteOrder,
+  type SiteChangeRequest,
 } from "@quorate/wire";
 import type { MemberId } from "./leader-view";
 
@@ -134,14 +134,14 @@ export class NodeQueries {
    */
   failover(
     member: MemberId,
-    request: SiteOrder,
+    request: SiteChangeRequest,
     timeoutMs: number,
     done: (response: NodeResponse | "absent" | undefined) => void,
   ): void {
     this.#sendCommand(
       member,
       "membership",
-      encodeMembershipOrder({ order: request, skipHealthCheck: false }),
+      encodeMembershipChangeRequest({ operation: request, skipHealthCheck: false }),
       timeoutMs,
       done,
     );

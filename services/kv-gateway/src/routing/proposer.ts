@@ -181,7 +181,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       const taken = this.queue.takeBatch(undefined, this.#batchCostMax);
       if (taken.length === 0) return;
       // Calls that were sent before come first in a batch.
-      if (taken[0]!.order > 0) for (const batch of this.inFlight) markUnsafeToResend(taken, batch.calls);
+      if (taken[0]!.sendSequence > 0) for (const batch of this.inFlight) markUnsafeToResend(taken, batch.calls);
       const epoch = this.#stamps.epochIn(leader.term);
       const calls = taken.filter((call) => this.#checkBeforeSend(call, epoch));
       if (calls.length > 0) this.#send(calls, leader, now);
@@ -193,7 +193,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     if (call.stamp !== undefined && call.stamp.epoch !== epoch) refusal = staleWrite(epoch);
     else refusal = call.isOvertaken ? definite("leader-changed") : call.lastCheck?.();
     call.lastCheck = undefined;
-    call.order ||= ++this.#lastSendSequence;
+    call.sendSequence ||= ++this.#lastSendSequence;
     if (refusal !== undefined) call.fail(refusal);
     return refusal === undefined;
   }
@@ -203,7 +203,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     const { returned: requeued } = this.queue;
     if (requeued.length > 0) markUnsafeToResend(requeued, calls);
     for (const other of this.inFlight)
-      if (other.calls[0]!.order < calls.at(-1)!.order) markUnsafeToResend(other.calls, calls);
+      if (other.calls[0]!.sendSequence < calls.at(-1)!.sendSequence) markUnsafeToResend(other.calls, calls);
   }
 
   #send(calls: readonly WriteCall[], leader: LeaderAt, now: Instant): void {

@@ -18,15 +18,15 @@ export function markUnsafeToResend(calls: readonly WriteCall[], sent: readonly W
     const last = connections.get(call.address) ?? { any: 0, wide: 0, byKey: new Map<string, number>() };
     connections.set(call.address, last);
     const keys = singleKeysOf(call);
-    last.any = Math.max(last.any, call.order);
-    if (keys === undefined) last.wide = Math.max(last.wide, call.order);
-    for (const key of keys ?? []) last.byKey.set(key, Math.max(last.byKey.get(key) ?? 0, call.order));
+    last.any = Math.max(last.any, call.sendSequence);
+    if (keys === undefined) last.wide = Math.max(last.wide, call.sendSequence);
+    for (const key of keys ?? []) last.byKey.set(key, Math.max(last.byKey.get(key) ?? 0, call.sendSequence));
   }
   for (const call of calls.filter(needsOrdering)) {
     const last = connections.get(call.address);
-    if (last === undefined || last.any < call.order) continue;
-    const isLater = (key: string): boolean => (last.byKey.get(key) ?? 0) > call.order;
-    call.isOvertaken ||= last.wide > call.order || (singleKeysOf(call)?.some(isLater) ?? true);
+    if (last === undefined || last.any < call.sendSequence) continue;
+    const isLater = (key: string): boolean => (last.byKey.get(key) ?? 0) > call.sendSequence;
+    call.isOvertaken ||= last.wide > call.sendSequence || (singleKeysOf(call)?.some(isLater) ?? true);
   }
 }
 

@@ -63,7 +63,7 @@ import { brokerNameOf, sideReportIn, sideReportNameOf, cloneNameOf } from "../jo
 import { ClusterView } from "../joining/cluster-view";
 import { OtherNameError, SharedName } from "../joining/shared-name";
 import type { MemberOptions, ParsedMemberOptions } from "../options/member-options";
-import { finishOrder, hasOrder, hasOrderSoon } from "../recovery/recovery-order";
+import { finishRestoreIntent, hasRestoreIntent, hasRestoreIntentAsync } from "../recovery/recovery-order";
 import { encodeRetiredCopy, RETIRED_COPY } from "../recovery/retired-copy";
 import { memberSettingsOf, nodeOptionsOf, type MemberSettings } from "../settings/service-options";
 import { StartProbes } from "../status/start-probes";
@@ -138,7 +138,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     const isSettled =
       this.#isSettled && (this.broker === undefined || this.#credentialsFileId === this.#readCredentialsFileId());
     let unfinished: UnfinishedWork | undefined;
-    if (hasOrder(this.#root)) unfinished = "recovery-by-restore";
+    if (hasRestoreIntent(this.#root)) unfinished = "recovery-by-restore";
     else if (!isSettled) unfinished = this.#firstWork();
     if (unfinished !== undefined) return { path: nodeDir, unfinished, contents: "empty", record: NO_RECORD };
     const directory = { ...readNodeDirectory(nodeDir), record: this.record() };
@@ -176,8 +176,8 @@ export class MemberHost extends NodeHost implements WatchedHost {
     return this.#root;
   }
 
-  override async hasOrder(): Promise<boolean> {
-    return (await super.hasOrder()) || (await hasOrderSoon(this.#root));
+  override async hasRecoveryIntent(): Promise<boolean> {
+    return (await super.hasRecoveryIntent()) || (await hasRestoreIntentAsync(this.#root));
   }
 
   callers(): QueryResponses["callers"] {
@@ -233,7 +233,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     }
     await this.#disconnect();
     this.#isSettled = false;
-    await (work === "recovery-by-restore" ? finishOrder(this.#root, logger) : this.#settle());
+    await (work === "recovery-by-restore" ? finishRestoreIntent(this.#root, logger) : this.#settle());
   }
 
   override async connect(network: Network): Promise<void> {

@@ -30,7 +30,7 @@ import {
 } from "@quorate/member-folder";
 import type { Logger } from "@quorate/telemetry";
 import { tryLock } from "../folder/file-lock";
-import { lineageOfOldOrder } from "../migrations/staged-recovery";
+import { lineageOfOldIntent } from "../migrations/staged-recovery";
 
 const TEXTS = z.array(z.string()).readonly();
 const INTENT = z.object({
@@ -56,7 +56,7 @@ const INTENT = z.object({
 const INTENT_JSON = { format: FORMATS.recovery, schema: INTENT };
 
 /** What the operator has confirmed in `quorate recover`: this directory becomes the only member of a new cluster. It is a file in the directory, so only the directory's owner can write it. An interrupted run is finished by the next run, or by the member's next start. */
-export type RecoveryOrder = Readonly<z.infer<typeof INTENT>>;
+export type RestoreRecoveryIntent = Readonly<z.infer<typeof INTENT>>;
 
 const INTENT_FILE = "recovery.json";
 const LOCK_FILE = "recovery.lock";
@@ -64,24 +64,24 @@ const STAGING_DIRECTORY = "recovery.new";
 const SCRATCH_DIRECTORY = "recovery.copy";
 const POLL_MS = 200;
 
-export function hasOrder(directory: string): boolean {
+export function hasRestoreIntent(directory: string): boolean {
   return existsSync(join(directory, INTENT_FILE));
 }
 
 /** Like `hasRestoreIntent`, but a hanging disk doesn't block the thread. */
-export function hasOrderSoon(directory: string): Promise<boolean> {
+export function hasRestoreIntentAsync(directory: string): Promise<boolean> {
   return existsSoon(join(directory, INTENT_FILE));
 }
 
-export function readOrder(directory: string): RecoveryOrder | undefined {
+export function readRestoreIntent(directory: string): RestoreRecoveryIntent | undefined {
   return readRecoveryFile(join(directory, INTENT_FILE), INTENT_JSON);
 }
 
-export function writeOrder(directory: string, intent: RecoveryOrder): void {
+export function writeRestoreIntent(directory: string, intent: RestoreRecoveryIntent): void {
   writeJsonFile(join(directory, INTENT_FILE), INTENT_JSON, intent);
 }
 
-export function removeOrder(directory: string): void {
+export function removeRestoreIntent(directory: string): void {
   rmSync(join(directory, INTENT_FILE), { force: true });
   rmSync(join(directory, STAGING_DIRECTORY), { recursive: true, force: true });
   syncDirectory(directory);
@@ -98,7 +98,7 @@ interface RecoverySource extends Partial<Pick<Lineage, "mark" | "ancestors">> {
 /** Makes the data of the new cluster beside the former ones, which don't change. */
 export async function stage(
   directory: string,
-  intent: RecoveryOrder,
+  intent: RestoreRecoveryIntent,
   state: Pick<RestoreMembersRequest, "backups" | "revision" | "expected" | "progress">,
   source: RecoverySource,
 ): Promise<void> {
@@ -132,10 +132,10 @@ export async function stage(
     rmSync(stagingDirectory, { recursive: true, force: true });
     throw error;
   }
-  writeOrder(directory, { ...intent, isStaged: true });
+  writeRestoreIntent(directory, { ...intent, isStaged: true });
 }
 
-function recoveredLineage(record: MemberRecord, intent: RecoveryOrder, source: RecoverySource): Lineage {
+function recoveredLineage(record: MemberRecord, intent: RestoreRecoveryIntent, source: RecoverySource): Lineage {
   const { clusterId, mark, ancestors = [], fork } = source;
   const own = record.identity && lineageOf(record, record.identity.clusterId);
   // A backup without a lineage has no nonce (`mark`).
@@ -153,20 +153,20 @@ function recoveredLineage(record: MemberRecord, intent: RecoveryOrder, source: R
 }
 
 /** Finishes the directory's recovery intent when a member starts. An intent that fails is withdrawn, and the member goes on as it was. */
-export async function finishOrder(directory: string, logger: Logger): Promise<void> {
+export async function finishRestoreIntent(directory: string, logger: Logger): Promise<void> {
   logger.warn("quorate recover makes this member the only one of a new cluster");
   try {
-    let outcome = await carryOutOrder(directory);
+    let outcome = await applyRestoreIntent(directory);
     while (outcome === "busy") {
       await pause(POLL_MS);
-      outcome = await carryOutOrder(directory);
+      outcome = await applyRestoreIntent(directory);
     }
     if (outcome === "running")
       throw new StorageLockedError(
         `A member runs already in ${directory}. Stop it first, or give another --data-dir.`,
       );
   } catch (error) {
-    if (hasOrder(directory)) throw error; // the former data may be quarantined already
+    if (hasRestoreIntent(directory)) throw error; // the former data may be quarantined already
     logger.error(`cannot recover, so this member goes on with its data as they were: ${messageOf(error)}`);
   }
 }
@@ -177,11 +177,11 @@ export async function finishOrder(directory: string, logger: Logger): Promise<vo
  * @returns "busy": another process is doing it right now. "running": the member must stop first.
  * @throws The new data can't be made. The intent is then withdrawn, and the former data are unchanged.
  */
-export async function carryOutOrder(directory: string): Promise<"done" | "busy" | "running"> {
-  if (!hasOrder(directory)) return "done";
+export async function applyRestoreIntent(directory: string): Promise<"done" | "busy" | "running"> {
+  if (!hasRestoreIntent(directory)) return "done";
   using lock = await tryLock(join(directory, LOCK_FILE), "exclusive");
   if (lock === undefined) return "busy";
-  const intent = readOrder(directory);
+  const intent = readRestoreIntent(directory);
   if (intent === undefined) return "done";
   const handle = dataDirectoryHandle(directory);
   const { nodeDir } = handle;
@@ -205,16 +205,16 @@ export async function carryOutOrder(directory: string): Promise<"done" | "busy" 
     origin: "founder",
   } as const;
   const staged = readRecord(nodeDir);
-  await handle.write({ ...staged, lineage: staged.lineage ?? lineageOfOldOrder(intent), identity });
-  removeOrder(directory);
+  await handle.write({ ...staged, lineage: staged.lineage ?? lineageOfOldIntent(intent), identity });
+  removeRestoreIntent(directory);
   return "done";
 }
 
-async function stageOwnData(directory: string, nodeDir: string, intent: RecoveryOrder): Promise<void> {
+async function stageOwnData(directory: string, nodeDir: string, intent: RestoreRecoveryIntent): Promise<void> {
   try {
     await stageFrom(nodeDir, directory, intent);
   } catch (error) {
-    removeOrder(directory);
+    removeRestoreIntent(directory);
     throw error;
   }
 }
@@ -223,7 +223,7 @@ async function stageOwnData(directory: string, nodeDir: string, intent: Recovery
 export async function stageFrom(
   nodeDir: string,
   directory: string,
-  intent: RecoveryOrder,
+  intent: RestoreRecoveryIntent,
   lineage?: Lineage,
 ): Promise<void> {
   await using copy = await openMemberCopy(nodeDir, join(directory, SCRATCH_DIRECTORY));

@@ -12,7 +12,7 @@ import { hexOption } from "../output/simple-text";
 import { CommandError, ToolExit, usageError } from "../terminal/command-error";
 import { wholeNumber } from "../terminal/whole-number";
 import { wordBytes } from "../terminal/word-bytes";
-import { PrintedWatch, responseRenderer, type WatchOrder } from "./printed-watch";
+import { PrintedWatch, responseRenderer, type PrintedWatchRequest } from "./printed-watch";
 
 interface Flags extends WatchFlags {
   readonly interactive?: boolean;
@@ -58,7 +58,7 @@ function watchOptions(command: Command): Command {
  * @param args The positional arguments in `argv`.
  * @throws {CommandError} There is no key, or too many.
  */
-function parseWatchRequest(args: readonly string[], argv: readonly string[], flags: Flags): WatchOrder {
+function parseWatchRequest(args: readonly string[], argv: readonly string[], flags: Flags): PrintedWatchRequest {
   const { ETCDCTL_WATCH_KEY: presetKey, ETCDCTL_WATCH_RANGE_END: presetEnd } = process.env;
   const countAfterDashes = argv.includes("--") ? argv.length - argv.indexOf("--") - 1 : 0;
   const before = args.slice(0, args.length - countAfterDashes);
@@ -79,7 +79,7 @@ function parseWatchRequest(args: readonly string[], argv: readonly string[], fla
   };
 }
 
-function watchThroughBroker(request: WatchOrder | undefined, flags: Flags): Promise<void> {
+function watchThroughBroker(request: PrintedWatchRequest | undefined, flags: Flags): Promise<void> {
   if (request === undefined || request.command.length > 0 || request.progressNotify)
     throw usageError("A command, --interactive and --progress-notify need --endpoints.");
   return printEvents(request.range, flags);
@@ -101,7 +101,7 @@ async function runInteractively(watch: PrintedWatch): Promise<never> {
   throw usageError("error reading watch request line: EOF", ToolExit.INVALID_INPUT);
 }
 
-function parseWatchLine(argv: readonly string[]): WatchOrder {
+function parseWatchLine(argv: readonly string[]): PrintedWatchRequest {
   const parsed = watchOptions(new Command("watch"))
     .exitOverride()
     .configureOutput({ outputError: () => undefined })

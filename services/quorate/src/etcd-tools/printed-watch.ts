@@ -15,7 +15,7 @@ import { resultEscaper } from "../output/simple-text";
 import { CommandError } from "../terminal/command-error";
 import { WatchResponses, type WatchedKeys } from "./watch-responses";
 
-export interface WatchOrder extends WatchedKeys {
+export interface PrintedWatchRequest extends WatchedKeys {
   /** The command to run for each event. Empty: none. */
   readonly command: readonly string[];
 }
@@ -47,7 +47,7 @@ export class PrintedWatch implements Disposable {
   }
 
   /** Resolves if the server cancels this watcher, because its next revision is compacted. */
-  add({ command, ...keys }: WatchOrder): Promise<void> {
+  add({ command, ...keys }: PrintedWatchRequest): Promise<void> {
     const number = this.#stream.add(keys);
     this.#starting.add(number);
     return new Promise((canceled) => this.#watchers.set(number, { command, canceled }));

@@ -97,7 +97,7 @@ export class MembershipChanges {
   }
 
   take(
-    { order, skipHealthCheck }: MembershipChangeRequest,
+    { operation: order, skipHealthCheck }: MembershipChangeRequest,
     requester: Requester,
     view: LeadershipView,
   ): void {

@@ -179,7 +179,7 @@ export class RaftActor implements Actor<RaftMessage> {
       case "confirm":
         return this.#confirmLeadership(message.term, message.settled);
       case "membership":
-        return this.#membershipChanges.take(message.order, message.requester, this.#leadership);
+        return this.#membershipChanges.take(message.request, message.requester, this.#leadership);
       case "raise-cluster-version":
         return this.#membershipChanges.raiseClusterVersion(message.version);
       case "hand-over":

@@ -122,7 +122,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     return this.options.dataDir;
   }
 
-  hasOrder(): Promise<boolean> {
+  hasRecoveryIntent(): Promise<boolean> {
     return existsSoon(join(this.options.dataDir, SUCCESSION_FILE));
   }
 
@@ -288,7 +288,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
       outcome = await recoverInPlace(records);
     }
     if (outcome === undefined) return;
-    const { order: intent, obstacle } = outcome;
+    const { intent, obstacle } = outcome;
     const operation = intent.lineage.ancestors[0]!.isFailover === true ? "failover" : "recovery";
     this.#dependencies.logger.warn(
       obstacle === undefined

@@ -21,7 +21,7 @@ describe("a stored failover order without a revision", () => {
       log,
       { read: () => record, write: (changed) => Promise.resolve(void (record = changed)) },
       {
-        ...{ readOrder: () => undefined, removeOrder: () => undefined, corruption: () => undefined },
+        ...{ readIntent: () => undefined, removeIntent: () => undefined, corruption: () => undefined },
         logEnd: () => ({ memberId: 1n, cluster: "c", clusterId, last: FORK, readAt: 5000 }),
         reanchor: () => undefined,
       },

@@ -2,8 +2,8 @@ import { join } from "node:path";
 import {
   afterRecovery,
   findObstacle,
-  storedOrderOf,
-  withoutOrder,
+  storedRecoveryIntent,
+  withoutRecoveryIntent,
   type QueryResponses,
   type Corruption,
   type RecoveryIntent,
@@ -26,12 +26,12 @@ import { planInPlaceRecovery } from "../startup/force-new-cluster/plan-new-clust
 import { ownerAndEndOf } from "./measure-data";
 
 /** The outcome of an in-place recovery. If `obstacle` is set, it says why the recovery intent was dropped. */
-export type InPlaceOutcome = { readonly order: RecoveryIntent; readonly obstacle: Obstacle | undefined };
+export type InPlaceOutcome = { readonly intent: RecoveryIntent; readonly obstacle: Obstacle | undefined };
 
 /** The files beside the log and the record. The simulation keeps them in memory. */
 export interface InPlaceFiles {
-  readOrder(): RecoveryIntent | undefined;
-  removeOrder(): void;
+  readIntent(): RecoveryIntent | undefined;
+  removeIntent(): void;
   corruption(): Corruption | undefined;
   logEnd(start: LogStart): QueryResponses["log"];
   reanchor(log: LogStorage, identity: LogIdentity, hardState: HardState): void;
@@ -54,8 +54,8 @@ export async function recoverInPlace(
   // Corruption is left to the start, which reports it. After any other failure, such as a full disk, the recovery intent must stay.
   if (log === undefined && !isCorruption(failure)) throw failure;
   return await continueLog(log, records, {
-    readOrder: () => readInPlaceIntent(nodeDir),
-    removeOrder: () => removeInPlaceIntent(nodeDir),
+    readIntent: () => readInPlaceIntent(nodeDir),
+    removeIntent: () => removeInPlaceIntent(nodeDir),
     corruption: () => readNodeDirectory(nodeDir).corruption,
     logEnd: ownerAndEndOf,
     reanchor: (...args) => reanchor(nodeDir, ...args),
@@ -75,8 +75,8 @@ export async function continueLog(
 ): Promise<InPlaceOutcome | undefined> {
   let record = records.read();
   // An intent in the record comes first, because it may be half carried out.
-  const storedIntent = storedOrderOf(record);
-  const intent = storedIntent ?? files.readOrder();
+  const storedIntent = storedRecoveryIntent(record);
+  const intent = storedIntent ?? files.readIntent();
   if (intent === undefined) return undefined;
   const logEnd = log === undefined ? "unreadable" : files.logEnd(log.start);
   const obstacle = findObstacle(intent, { record, corruption: files.corruption() }, logEnd);
@@ -87,7 +87,7 @@ export async function continueLog(
     record = afterRecovery(record, intent);
     await records.write(record);
   }
-  if (storedIntent === undefined) files.removeOrder();
-  else await records.write(withoutOrder(record));
-  return { order: intent, obstacle };
+  if (storedIntent === undefined) files.removeIntent();
+  else await records.write(withoutRecoveryIntent(record));
+  return { intent, obstacle };
 }

@@ -18,7 +18,7 @@ async function checked(callers: readonly (typeof SUCCESSOR)[]): Promise<string[]
     record: () => ACTIVE_RECORD,
     write: () => Promise.resolve(),
     givenDir: "dir",
-    hasOrder: () => Promise.resolve(false),
+    hasRecoveryIntent: () => Promise.resolve(false),
     callers: () => callers,
     hearBrokers: () => Promise.resolve({ greetings, callers }),
   };
@@ -78,7 +78,7 @@ async function connectedAt({ hasLeader = true, clusterOfM3 = 8n }): Promise<read
         record: () => ACTIVE_RECORD,
         write: () => Promise.resolve(),
         givenDir: "dir",
-        hasOrder: () => Promise.resolve(false),
+        hasRecoveryIntent: () => Promise.resolve(false),
         hearBrokers: (_urls, connected) => {
           looks.push(connected?.toSorted());
           return Promise.resolve({});

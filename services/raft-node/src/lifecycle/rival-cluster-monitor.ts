@@ -42,7 +42,7 @@ export interface WatchedHost extends Pick<LifecycleHost, "flags" | "write"> {
   /** The value of `--data-dir`. */
   readonly givenDir: string;
   /** Whether `quorate recover` has left a recovery intent. It is asynchronous because a hanging disk must not block the thread. */
-  hasOrder(): Promise<boolean>;
+  hasRecoveryIntent(): Promise<boolean>;
   /** Returns the brokers of other clusters that have recently tried to connect to this member's broker. */
   callers?(): QueryResponses["callers"];
   /**
@@ -215,7 +215,7 @@ export class RivalClusterMonitor implements Disposable {
 
   async #check(checkNumber: number): Promise<void> {
     const { host, clock } = this.dependencies;
-    if (await host.hasOrder()) return await this.#reviewAndAct({ ...this.#reviewInput({}), hasOrder: true });
+    if (await host.hasRecoveryIntent()) return await this.#reviewAndAct({ ...this.#reviewInput({}), hasRecoveryIntent: true });
     await this.dependencies.respondToSurvey?.();
     const { hasLeader } = this.#ownCopyStatus();
     if (hasLeader || this.isFenced) {

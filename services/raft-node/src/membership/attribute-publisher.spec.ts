@@ -3,7 +3,7 @@ import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import { UNFOUNDED, type Membership } from "@quorate/state-machine";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
-import { decodeMembershipOrder, Subjects, type MembershipChangeRequest } from "@quorate/wire";
+import { decodeMembershipChangeRequest, Subjects, type MembershipChangeRequest } from "@quorate/wire";
 import { AttributePublisher } from "./attribute-publisher";
 
 const LEADER = 2n as MemberId;
@@ -34,7 +34,7 @@ describe("AttributePublisher", () => {
     const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
     const subjects = new Subjects(parseClusterName("c"));
     network.connect("leader").subscribe(subjects.node(LEADER, "membership"), ({ payload }) => {
-      orders.push(decodeMembershipOrder(new Uint8Array(payload)));
+      orders.push(decodeMembershipChangeRequest(new Uint8Array(payload)));
     });
     const transport = network.connect("member");
     publication = new AttributePublisher(
@@ -53,7 +53,7 @@ describe("AttributePublisher", () => {
     tick();
     const { id, name, clientUrls } = SELF;
     const change = { kind: "publish", id, name, clientUrls };
-    expect(orders).toMatchObject([{ order: { kind: "change", request: { changeId: 0n, change } } }]);
+    expect(orders).toMatchObject([{ operation: { kind: "change", request: { changeId: 0n, change } } }]);
   });
 
   it("asks again if there was no response, but not earlier", () => {
@@ -101,7 +101,7 @@ describe("AttributePublisher", () => {
     publication.applied({ ...membershipWith([{ ...SELF, clusterVersionMax: 2 }]), clusterVersion: 2 });
     time.advance(100);
     expect(orders).toMatchObject([
-      { order: { request: { change: { kind: "publish", clusterVersionMax: 3 } } } },
+      { operation: { request: { change: { kind: "publish", clusterVersionMax: 3 } } } },
     ]);
   });
 

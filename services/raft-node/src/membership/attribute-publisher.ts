@@ -1,7 +1,7 @@
 import type { MemberId } from "@quorate/raft";
 import { isPublished, type Membership, type MembershipChange } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
-import { encodeMembershipOrder, type NodeMember, type Subjects } from "@quorate/wire";
+import { encodeMembershipChangeRequest, type NodeMember, type Subjects } from "@quorate/wire";
 
 type PublishChange = Extract<MembershipChange, { kind: "publish" }>;
 
@@ -44,8 +44,8 @@ export class AttributePublisher {
     const leader = this.#isDue ? this.dependencies.leader() : undefined;
     if (leader === undefined || this.#awaitedLeaders.has(leader)) return;
     const change = this.#publication;
-    const payload = encodeMembershipOrder({
-      order: { kind: "change", request: { changeId: 0n, change } },
+    const payload = encodeMembershipChangeRequest({
+      operation: { kind: "change", request: { changeId: 0n, change } },
       skipHealthCheck: false,
     });
     this.#awaitedLeaders.add(leader);

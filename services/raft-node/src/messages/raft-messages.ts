@@ -58,7 +58,7 @@ export type RaftMessage =
       readonly settled: (index: LogIndex | undefined) => void;
     }
   /** A change of the membership, or a transfer of the leadership. */
-  | { readonly kind: "membership"; readonly order: MembershipChangeRequest; readonly requester: Requester }
+  | { readonly kind: "membership"; readonly request: MembershipChangeRequest; readonly requester: Requester }
   /** Sent on the leader, once every member can apply that version. */
   | { readonly kind: "raise-cluster-version"; readonly version: number }
   /** Transfers the leadership if this member leads and another one can take over. `settled` is called at the end in any case. */
@@ -139,8 +139,8 @@ export function ownChange(
     settled(result.kind === "results" && result.results[0]?.ok === true, bytes);
   };
   const request = {
-    order: { kind: "change", request: { changeId: 0n, change } },
+    operation: { kind: "change", request: { changeId: 0n, change } },
     skipHealthCheck: false,
   } as const;
-  return { kind: "membership", order: request, requester: { respond, span: undefined } };
+  return { kind: "membership", request, requester: { respond, span: undefined } };
 }

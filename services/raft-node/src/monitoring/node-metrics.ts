@@ -3,7 +3,7 @@ import type { KeptWrites, OtherCluster } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import type { MetricRegistry, Sample } from "@quorate/telemetry";
 import type { PeerCounts } from "../meters/peer-traffic";
-import type { SiteOrders } from "../sites/site-orders";
+import type { SiteRequestHandler } from "../sites/site-orders";
 import type { DiskSpace } from "./disk-space";
 import type { WaitHistograms } from "../meters/request-waits";
 import type { NodeCounts } from "../raft-node";
@@ -14,7 +14,7 @@ export interface NodeMetricsDependencies {
   readonly disk: Pick<DiskSpace, "last">;
   readonly meters: ThreadMeters;
   readonly counts: () => NodeCounts;
-  readonly standbys: () => SiteOrders["standbys"];
+  readonly standbys: () => SiteRequestHandler["standbys"];
   readonly witness: () => WitnessFacts | undefined;
   readonly keptWrites: () => readonly KeptWrites[];
   /** Returns the state of a recovery. During quorum loss, `command` is the command line that ends it. */

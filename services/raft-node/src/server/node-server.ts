@@ -16,7 +16,7 @@ import {
   backlogOf,
   batchCostHeaders,
   decodeLeaseRequest,
-  decodeMembershipOrder,
+  decodeMembershipChangeRequest,
   decodeProposeRequest,
   decodeReadRequest,
   isApplicable,
@@ -37,7 +37,7 @@ import {
   type Subjects,
   type NodeQuestion,
   type NodeQueryResult,
-  type SiteOrder,
+  type SiteChangeRequest,
   type StatusReport,
 } from "@quorate/wire";
 import { isOldVersion } from "@quorate/state-machine";
@@ -68,9 +68,9 @@ export interface NodeServerDependencies {
   /** Called before a `move-leader` is carried out. */
   readonly leaderChosen?: (member: MemberId) => void;
   /** Performs a site switch or a failover, and returns the response. */
-  readonly takeSiteOrder: (request: SiteOrder) => Promise<Uint8Array>;
+  readonly handleSiteRequest: (request: SiteChangeRequest) => Promise<Uint8Array>;
   /** Sets or removes the witness, and returns the response. */
-  readonly takeWitnessOrder: (address: string) => Promise<Uint8Array>;
+  readonly handleWitnessRequest: (address: string) => Promise<Uint8Array>;
   /** Returns the members to which messages go over a direct link. See `PeerLink`. */
   readonly directPeers: () => readonly MemberId[];
   /** Returns this member's metrics as text. */
@@ -250,14 +250,14 @@ export class NodeServer {
 
   #membership(message: InboundMessage): void {
     const requester: Requester = { respond: this.#createResponder(message), span: undefined };
-    const request = tryDecode(decodeMembershipOrder, message.payload);
+    const request = tryDecode(decodeMembershipChangeRequest, message.payload);
     if (request === undefined) return requester.respond(malformed());
-    if (request.order.kind === "site")
-      return void this.dependencies.takeSiteOrder(request.order).then(requester.respond);
-    if (request.order.kind === "witness")
-      return void this.dependencies.takeWitnessOrder(request.order.address).then(requester.respond);
-    if (request.order.kind === "move-leader") this.dependencies.leaderChosen?.(request.order.to);
-    this.dependencies.raft.tell({ kind: "membership", order: request, requester });
+    if (request.operation.kind === "site")
+      return void this.dependencies.handleSiteRequest(request.operation).then(requester.respond);
+    if (request.operation.kind === "witness")
+      return void this.dependencies.handleWitnessRequest(request.operation.address).then(requester.respond);
+    if (request.operation.kind === "move-leader") this.dependencies.leaderChosen?.(request.operation.to);
+    this.dependencies.raft.tell({ kind: "membership", request, requester });
   }
 
   #status(message: InboundMessage): void {

@@ -9,7 +9,7 @@ import { compareLogEnds } from "@quorate/lineage";
 import { isQuorum } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { standbysOf, votersAt, votesWithItsSite, type ClusterMember } from "@quorate/state-machine";
-import type { SiteOrder, SitePlan, SiteRefusal } from "@quorate/wire";
+import type { SiteChangeRequest, SitePlan, SiteRefusal } from "@quorate/wire";
 import {
   hasStandbys,
   NO_STANDBY,
@@ -35,7 +35,7 @@ export interface FailoverPlan extends SitePlan {
  * @param now In milliseconds since 1970.
  */
 export function judgeFailover(
-  request: Pick<SiteOrder, "site" | "dryRun" | "source">,
+  request: Pick<SiteChangeRequest, "site" | "dryRun" | "source">,
   survey: SiteSurvey,
   now: number,
 ): FailoverPlan | SiteRefusal {

@@ -6,7 +6,7 @@ import { UNFOUNDED, type Membership } from "@quorate/state-machine";
 import { decodeNodeResponse, decodeSiteResult, Subjects } from "@quorate/wire";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import type { NodeView } from "../messages/raft-messages";
-import { SiteOrders } from "./site-orders";
+import { SiteRequestHandler } from "./site-orders";
 
 const IDS = [1n, 2n, 3n, 4n] as MemberId[];
 const MEMBERSHIP: Membership = {
@@ -37,7 +37,7 @@ function running(numbers: number[], membership = MEMBERSHIP) {
         condition: { alarms: [] },
       } as unknown as NodeView;
       let proposals: readonly bigint[] = [];
-      const orders = new SiteOrders(
+      const orders = new SiteRequestHandler(
         { clusterId: 1n, ancestors: [] },
         {
           transport: network.connect(`m${index}`),

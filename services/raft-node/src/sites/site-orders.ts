@@ -1,6 +1,6 @@
 import { hexId, messageOf, type ActorRef, type Clock } from "@quorate/base";
 import type { Lag } from "@quorate/inspection";
-import { orderFor, type MemberRecord, type RecoveryIntent } from "@quorate/lifecycle";
+import { createSourceIntent, type MemberRecord, type RecoveryIntent } from "@quorate/lifecycle";
 import { isSameCluster, type Lineage } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
 import {
@@ -13,7 +13,7 @@ import { ID } from "@quorate/storage";
 import type { Subscription, Transport } from "@quorate/transport";
 import {
   encodeSiteResult,
-  type SiteOrder,
+  type SiteChangeRequest,
   type SitePlan,
   type SiteRefusal,
   type Subjects,
@@ -26,7 +26,7 @@ import { judgeFailover } from "./failover-rules";
 import { hasStandbys, judgeSwitch, type SiteReport } from "./site-rules";
 import { StandbyLag } from "./standby-lag";
 
-export interface SiteOrdersDependencies {
+export interface SiteRequestHandlerDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly raft: ActorRef<RaftMessage>;
@@ -95,7 +95,7 @@ const PROPOSALS_MAX = 2;
 const LAG_MS_MAX = 1000;
 
 /** Carries out an operator's switch or failover by their rules, answers the other members about them, and knows the lag of the standbys. */
-export class SiteOrders {
+export class SiteRequestHandler {
   #lag = new StandbyLag();
   #membership: Membership;
   #subscription: Subscription | undefined;
@@ -104,7 +104,7 @@ export class SiteOrders {
 
   constructor(
     private readonly lineage: Lineage,
-    private readonly dependencies: SiteOrdersDependencies,
+    private readonly dependencies: SiteRequestHandlerDependencies,
   ) {
     this.#membership = dependencies.membership;
   }
@@ -152,7 +152,7 @@ export class SiteOrders {
    *
    * @returns The response for the gateway.
    */
-  async take(request: SiteOrder): Promise<Uint8Array> {
+  async take(request: SiteChangeRequest): Promise<Uint8Array> {
     return request.isFailover ? encodeResponse(await this.#failOver(request)) : await this.#switch(request);
   }
 
@@ -160,7 +160,7 @@ export class SiteOrders {
     return hasStandbys(this.#membership);
   }
 
-  async #switch({ site, dryRun }: SiteOrder): Promise<Uint8Array> {
+  async #switch({ site, dryRun }: SiteChangeRequest): Promise<Uint8Array> {
     const { view, clock, raft } = this.dependencies;
     if (view().raft.role !== "leader") return refusal("not-leader", view().raft);
     const recentIndex = this.#lag.indexAt(clock.now() - LAG_MS_MAX);
@@ -176,7 +176,7 @@ export class SiteOrders {
     );
   }
 
-  async #failOver(request: SiteOrder): Promise<SitePlan | SiteRefusal> {
+  async #failOver(request: SiteChangeRequest): Promise<SitePlan | SiteRefusal> {
     const { failover, wallClock } = this.dependencies;
     if (failover?.record().splitBrain.state === "fenced")
       return {
@@ -249,7 +249,7 @@ export class SiteOrders {
     const at = this.dependencies.wallClock();
     // This member may lack the entry of the last recovery, whose revisions clients have seen.
     const newest = Math.max(revision, this.lineage.ancestors[0]?.nextRevision ?? 0);
-    return orderFor({
+    return createSourceIntent({
       clusterId,
       at,
       sites,

@@ -76,8 +76,8 @@ export const messagesTargets: readonly FuzzTarget[] = [
     skipsUnknownFields: false, // an empty one says "leave joint", which no field may follow
   }),
   message(internal("MembershipRequest"), {
-    decode: wire.decodeMembershipOrder,
-    encode: wire.encodeMembershipOrder,
+    decode: wire.decodeMembershipChangeRequest,
+    encode: wire.encodeMembershipChangeRequest,
   }),
   message(internal("MembershipResult"), {
     decode: wire.decodeMembershipResult,

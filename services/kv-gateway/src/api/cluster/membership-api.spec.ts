@@ -60,7 +60,7 @@ describe("MembershipApi", () => {
     time = new VirtualTime();
     parts = testGateway({ clock: time, scheduler: time }, options);
     nodes = parts.nodes;
-    for (const node of nodes) node.order = () => CHANGED;
+    for (const node of nodes) node.membership = () => CHANGED;
     lead(0, 5);
   }
 
@@ -89,9 +89,9 @@ describe("MembershipApi", () => {
   it("adds a member with a random id, and returns all members sorted", () => {
     const outcome = call("memberAdd", 100);
     const member = { id: NEW, name: "", peerUrls: URLS, clientUrls: [] };
-    expect(nodes[0]!.orders).toEqual([
+    expect(nodes[0]!.membershipRequests).toEqual([
       {
-        order: {
+        operation: {
           kind: "change",
           request: {
             changeId: NEW + 1n,
@@ -118,13 +118,13 @@ describe("MembershipApi", () => {
     ["memberPromote", { kind: "promote", id: 2n }],
   ])("sends %s to the leader", (method, change) => {
     expect(call(method, 100)).toMatchObject({ kind: "ok" });
-    expect(nodes[0]!.orders).toMatchObject([{ order: { request: { change } } }]);
+    expect(nodes[0]!.membershipRequests).toMatchObject([{ operation: { request: { change } } }]);
   });
 
   it("refuses invalid peer URLs without a request", () => {
     const bytes = pb.MemberAddRequest.encode({ peerURLs: ["nowhere"] }).finish();
     expect(call("memberAdd", 0, bytes)).toMatchObject({ failure: { code: "bad-member-urls" } });
-    expect(nodes[0]!.orders).toEqual([]);
+    expect(nodes[0]!.membershipRequests).toEqual([]);
   });
 
   it.each([...CHANGES, "moveLeader"] as const)("refuses %s that is no message", (method) => {
@@ -139,11 +139,11 @@ describe("MembershipApi", () => {
   ] as const)("without the strict check, %s skips the health check: %s", (method, skipHealthCheck) => {
     build({ strictReconfigCheck: false });
     expect(call(method, 100)).toMatchObject({ kind: "ok" });
-    expect(nodes[0]!.orders).toMatchObject([{ skipHealthCheck }]);
+    expect(nodes[0]!.membershipRequests).toMatchObject([{ skipHealthCheck }]);
   });
 
   it("reports why the leader refused the change, or why it couldn't be applied", () => {
-    nodes[0]!.order = () => failedFor("member-not-found");
+    nodes[0]!.membership = () => failedFor("member-not-found");
     const outcome = call("memberRemove", 100);
     expect(outcome).toMatchObject({ failure: { code: "member-not-found", unknownOutcome: false } });
     if (outcome?.kind !== "failed") throw new Error("carried out");
@@ -151,51 +151,51 @@ describe("MembershipApi", () => {
   });
 
   it("sends the change to the next leader if the first one was deposed", () => {
-    nodes[0]!.order = () => refuse("not-leader", 6, memberId(2));
+    nodes[0]!.membership = () => refuse("not-leader", 6, memberId(2));
     expect(call("memberPromote", 500)).toMatchObject({ kind: "ok" });
-    expect(nodes[1]!.orders).toHaveLength(1);
+    expect(nodes[1]!.membershipRequests).toHaveLength(1);
   });
 
   it("repeats a change without a response with the same id, so that it takes effect once", () => {
-    nodes[0]!.order = () => undefined;
+    nodes[0]!.membership = () => undefined;
     const seen = start("memberRemove");
     time.advance(1000);
     lead(1, 6);
     time.advance(3000);
     expect(seen).toMatchObject([{ kind: "ok" }]);
-    expect(nodes[1]!.orders).toEqual(nodes[0]!.orders);
+    expect(nodes[1]!.membershipRequests).toEqual(nodes[0]!.membershipRequests);
   });
 
   it("reports an unknown outcome if any attempt got no response", () => {
-    nodes[0]!.order = () => undefined;
+    nodes[0]!.membership = () => undefined;
     const seen = start("memberRemove");
     time.advance(2050);
-    nodes[0]!.order = () => failedFor("member-not-found");
+    nodes[0]!.membership = () => failedFor("member-not-found");
     time.advance(1000);
     expect(seen).toMatchObject([{ failure: { code: "member-not-found", unknownOutcome: true } }]);
   });
 
   it("reports an unknown outcome if no leader answers", () => {
-    for (const node of nodes) node.order = () => undefined;
+    for (const node of nodes) node.membership = () => undefined;
     expect(call("memberPromote", 8000)).toMatchObject({ failure: { code: "timeout", unknownOutcome: true } });
   });
 
   it("waits for another change to complete, and reports it if it doesn't", () => {
-    nodes[0]!.order = () => refuse("configuration-pending", 5, memberId(1));
+    nodes[0]!.membership = () => refuse("configuration-pending", 5, memberId(1));
     const seen = start("memberPromote");
     time.advance(1000);
-    nodes[0]!.order = () => CHANGED;
+    nodes[0]!.membership = () => CHANGED;
     time.advance(200);
     expect(seen).toMatchObject([{ kind: "ok" }]);
 
-    nodes[0]!.order = () => refuse("configuration-pending", 5, memberId(1));
+    nodes[0]!.membership = () => refuse("configuration-pending", 5, memberId(1));
     expect(call("memberPromote", 8000)).toMatchObject({
       failure: { code: "membership-unsettled", unknownOutcome: false },
     });
   });
 
   it("refuses more than 64 changes at once", () => {
-    nodes[0]!.order = () => undefined;
+    nodes[0]!.membership = () => undefined;
     for (let more = 0; more < 64; more += 1) start("memberPromote");
     expect(call("memberPromote", 0)).toMatchObject({ failure: { code: "too-many-requests" } });
   });
@@ -203,7 +203,7 @@ describe("MembershipApi", () => {
   describe("moving the leadership", () => {
     it("works at the leader's gateway", () => {
       expect(call("moveLeader", 100)).toEqual({ kind: "ok", bytes: new Uint8Array(0) });
-      expect(nodes[0]!.orders).toMatchObject([{ order: { kind: "move-leader", to: 2n } }]);
+      expect(nodes[0]!.membershipRequests).toMatchObject([{ operation: { kind: "move-leader", to: 2n } }]);
     });
 
     it("is refused at another member's gateway, and without a known leader", () => {
@@ -212,14 +212,14 @@ describe("MembershipApi", () => {
       for (const node of nodes) node.follows(undefined, 7);
       time.advance(10);
       expect(call("moveLeader", 0)).toMatchObject({ failure: { code: "not-leader" } });
-      expect(nodes.flatMap((node) => node.orders)).toEqual([]);
+      expect(nodes.flatMap((node) => node.membershipRequests)).toEqual([]);
     });
 
     it("works at a gateway of the whole cluster", () => {
       build({ homeMember: undefined });
       lead(2, 6);
       expect(call("moveLeader", 100)).toMatchObject({ kind: "ok" });
-      expect(nodes[2]!.orders).toHaveLength(1);
+      expect(nodes[2]!.membershipRequests).toHaveLength(1);
     });
 
     it("works at any gateway for callers that can't choose one", () => {
@@ -229,21 +229,21 @@ describe("MembershipApi", () => {
       membership.moveLeaderFromAnywhere(REQUESTS.moveLeader, CONTEXT, (outcome) => void seen.push(outcome));
       time.advance(100);
       expect(seen).toMatchObject([{ kind: "ok" }]);
-      expect(nodes[1]!.orders).toHaveLength(1);
+      expect(nodes[1]!.membershipRequests).toHaveLength(1);
     });
 
     it.each<[string, NodeResponse | undefined]>([
       ["nobody answered", undefined],
       ["the answer cannot be read", { kind: "results", results: [] }],
     ])("is never tried twice when %s", (_why, response) => {
-      nodes[0]!.order = () => response;
+      nodes[0]!.membership = () => response;
       expect(call("moveLeader", 8000)).toMatchObject({ failure: { unknownOutcome: true } });
-      expect(nodes[0]!.orders).toHaveLength(1);
+      expect(nodes[0]!.membershipRequests).toHaveLength(1);
     });
   });
 
   it("reports an unknown outcome for pending changes when it stops", () => {
-    nodes[0]!.order = () => undefined;
+    nodes[0]!.membership = () => undefined;
     const seen = start("memberPromote");
     parts.gateway.close();
     expect(seen).toMatchObject([{ failure: { code: "stopped", unknownOutcome: true } }]);

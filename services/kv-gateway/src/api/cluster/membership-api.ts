@@ -38,7 +38,7 @@ export class MembershipApi {
   constructor(
     private readonly options: MembershipApiOptions,
     private readonly calls: ApiCalls,
-    private readonly orders: LeaderRequests,
+    private readonly leaderRequests: LeaderRequests,
     private readonly directory: Pick<MemberDirectory, "homeMember">,
     private readonly clock: Clock,
     /** Returns 64 random bits, never all of them 0. */
@@ -113,8 +113,8 @@ export class MembershipApi {
   ): Abandonable | undefined {
     return this.calls.checked(context, done, () => {
       const { targetID } = decodeMessage("MoveLeaderRequest", etcdserverpb.MoveLeaderRequest, bytes);
-      this.orders.send(
-        { order: { kind: "move-leader", to: toMemberId(targetID) }, skipHealthCheck: false },
+      this.leaderRequests.send(
+        { operation: { kind: "move-leader", to: toMemberId(targetID) }, skipHealthCheck: false },
         limits,
         (outcome) => {
           if (outcome.kind === "failed") return done(outcome);
@@ -133,8 +133,8 @@ export class MembershipApi {
     const request = { changeId: this.drawId(), change };
     const skipHealthCheck =
       !this.options.strictReconfigCheck && (change.kind === "add" || change.kind === "remove");
-    this.orders.send(
-      { order: { kind: "change", request }, skipHealthCheck },
+    this.leaderRequests.send(
+      { operation: { kind: "change", request }, skipHealthCheck },
       this.#requestLimits(context),
       (outcome) => {
         if (outcome.kind === "failed") return done(outcome);

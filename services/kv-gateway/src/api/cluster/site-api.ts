@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
 import { decodeMessage, quorate, tryDecode, wireId } from "@quorate/protocol";
-import { decodeSiteResult, type SiteOrder, type NodeStatus } from "@quorate/wire";
+import { decodeSiteResult, type SiteChangeRequest, type NodeStatus } from "@quorate/wire";
 import type { ApiMethod } from "../../call/api-method";
 import { definite, unknownOutcome } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
@@ -24,7 +24,7 @@ export class SiteApi {
     this.calls.checked(context, done, () => {
       const deadline = this.clock.now() + Math.min(context.timeoutMs, this.options.requestTimeoutMs);
       this.routing.leaderRequests.send(
-        { order: parseSiteRequest(bytes, false), skipHealthCheck: false },
+        { operation: parseSiteRequest(bytes, false), skipHealthCheck: false },
         { deadline },
         (outcome) => done(outcome.kind === "failed" ? outcome : toSiteOutcome(outcome.bytes)),
       );
@@ -73,7 +73,7 @@ function isMoreUpToDate(status: NodeStatus, other: NodeStatus): boolean {
   return (Number(other.repairing) - Number(status.repairing) || status.appliedIndex - other.appliedIndex) > 0;
 }
 
-function parseSiteRequest(bytes: Uint8Array, isFailover: boolean): SiteOrder {
+function parseSiteRequest(bytes: Uint8Array, isFailover: boolean): SiteChangeRequest {
   const { site, dryRun, source } = decodeMessage("SiteRequest", SiteRequest, bytes);
   return { kind: "site", isFailover, site, dryRun, source };
 }

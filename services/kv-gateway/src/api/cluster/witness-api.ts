@@ -33,7 +33,7 @@ export class WitnessApi {
   #sendToLeader(address: string, timeoutMs: number, done: (outcome: CallOutcome) => void): void {
     const deadline = this.clock.now() + Math.min(timeoutMs, WITNESS_CHANGE_TIMEOUT_MS);
     this.leaderRequests.send(
-      { order: { kind: "witness", address }, skipHealthCheck: false },
+      { operation: { kind: "witness", address }, skipHealthCheck: false },
       { deadline },
       (outcome) => {
         if (outcome.kind === "failed") return done(outcome);

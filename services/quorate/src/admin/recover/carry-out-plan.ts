@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { hexId, parseHexId } from "@quorate/base";
 import {
   createInPlaceIntent,
-  keepOrderFor,
+  createKeepIntent,
   replacedCopies,
   urlsOf,
   votersToRegain,
@@ -12,8 +12,8 @@ import {
   type KeepPlan,
   type NewClusterPlan,
 } from "@quorate/lifecycle";
-import { orderedAt } from "@quorate/lineage";
-import { stage, stageFrom, writeOrder, type RecoveryOrder } from "@quorate/member";
+import { recoveryConfirmedAt } from "@quorate/lineage";
+import { stage, stageFrom, writeRestoreIntent, type RestoreRecoveryIntent } from "@quorate/member";
 import {
   dataDirectoryHandle,
   drawClusterId,
@@ -33,7 +33,7 @@ import { deleteWitnessObjects } from "./witness-lines";
 export async function keepSide(plan: KeepPlan): Promise<void> {
   const dataDir = dataDirectoryHandle(plan.directory.path);
   const wasRunning = holderOf(dataDir.directory) !== undefined;
-  await finishRecovery(dataDir, storeInPlaceIntent(dataDir, keepOrderFor(plan, Date.now())), wasRunning);
+  await finishRecovery(dataDir, storeInPlaceIntent(dataDir, createKeepIntent(plan, Date.now())), wasRunning);
   say("Kept: the members of the other side join this one once they reach this member.");
 }
 
@@ -68,14 +68,14 @@ export async function makeNewCluster(
 
 function storeInPlaceIntent({ nodeDir }: DataDirectoryHandle, intent: RecoveryIntent): Expected {
   writeInPlaceIntent(nodeDir, intent);
-  return { clusterId: intent.lineage.clusterId, at: orderedAt(intent.lineage) };
+  return { clusterId: intent.lineage.clusterId, at: recoveryConfirmedAt(intent.lineage) };
 }
 
 function buildRestoreIntent(
   plan: NewClusterPlan,
   clusterId: bigint,
   backup: OpenRestorePoint | undefined,
-): RecoveryOrder {
+): RestoreRecoveryIntent {
   const { directory, chosen, member, revision } = plan;
   const { identity } = directory.record;
   const replaced = replacedCopies(plan).map(({ lineage }) => lineage);
@@ -98,14 +98,14 @@ function buildRestoreIntent(
 
 async function storeRestoreIntent(
   { directory: { path }, chosen }: NewClusterPlan,
-  intent: RecoveryOrder,
+  intent: RestoreRecoveryIntent,
   backup: OpenRestorePoint | undefined,
 ): Promise<Expected> {
   if (backup !== undefined) {
     using rows = new RowProgress(backup.point);
     const source = { ...chosen.lineage, fork: { ...chosen.last, revision: chosen.revision } };
     await stage(path, intent, { ...backup.state, progress: rows.progress }, source).catch(unchanged);
-  } else if (chosen.quarantined === undefined) writeOrder(path, intent);
+  } else if (chosen.quarantined === undefined) writeRestoreIntent(path, intent);
   else await stageFrom(chosen.quarantined.directory, path, intent, chosen.lineage).catch(unchanged);
   return { clusterId: parseHexId(intent.clusterId), at: 0 };
 }

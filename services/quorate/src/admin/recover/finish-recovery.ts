@@ -1,7 +1,7 @@
 import { messageOf, parseHexId, pause } from "@quorate/base";
 import { lineageOf, OBSTACLE_TEXTS } from "@quorate/lifecycle";
-import { orderedAt } from "@quorate/lineage";
-import { carryOutOrder, readOrder, removeOrder } from "@quorate/member";
+import { recoveryConfirmedAt } from "@quorate/lineage";
+import { applyRestoreIntent, readRestoreIntent, removeRestoreIntent } from "@quorate/member";
 import { anchorOf, readInPlaceIntent, removeInPlaceIntent, type DataDirectoryHandle } from "@quorate/member-folder";
 import { recoverInPlace } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
@@ -19,7 +19,7 @@ export interface Expected {
 }
 
 export function hasUnfinished({ directory, nodeDir }: DataDirectoryHandle): boolean {
-  return readOrder(directory) !== undefined || readInPlaceIntent(nodeDir) !== undefined;
+  return readRestoreIntent(directory) !== undefined || readInPlaceIntent(nodeDir) !== undefined;
 }
 
 /** Carries out the recovery intent that is stored in a data directory. A running member sees the intent too, and restarts. It then does the recovery itself, because it would exit if it found its log locked by this command. The command does the recovery only if the member doesn't come back. */
@@ -34,21 +34,21 @@ export async function finishRecovery(
   for (let waitedMs = 0; hasUnfinished(dataDir); await pause(POLL_MS)) {
     downMs = holderOf(directory) === undefined ? downMs + POLL_MS : 0;
     let outcome;
-    if (readOrder(directory)) outcome = await carryOutOrder(directory).catch(unchanged);
+    if (readRestoreIntent(directory)) outcome = await applyRestoreIntent(directory).catch(unchanged);
     else if (downMs < RESTART_TIMEOUT_MS) outcome = "locked" as const;
     else outcome = await recoverInPlace(dataDir).catch(unchanged);
     if (typeof outcome === "object" && outcome.obstacle !== undefined)
       obstacle = `The reason: ${OBSTACLE_TEXTS[outcome.obstacle]}. Run the command again`;
     if (outcome === "running" || outcome === "locked") waitedMs += POLL_MS;
     if (waitedMs < STOP_TIMEOUT_MS) continue;
-    if (outcome === "running") removeOrder(directory);
+    if (outcome === "running") removeRestoreIntent(directory);
     else removeInPlaceIntent(nodeDir);
     throw new CommandError(
       `The member in ${directory} doesn't answer. Nothing was changed. Stop it, and run the command again.`,
     );
   }
   const { clusterId, at: intentTime } = expected;
-  if (anchorOf(nodeDir)?.clusterId !== clusterId || orderedAt(lineageOf(dataDir.read(), clusterId)) < intentTime)
+  if (anchorOf(nodeDir)?.clusterId !== clusterId || recoveryConfirmedAt(lineageOf(dataDir.read(), clusterId)) < intentTime)
     throw new CommandError(
       `The member in ${directory} could not be recovered, and its data are as they were. ${obstacle}.`,
     );
@@ -61,8 +61,8 @@ export async function finishRecovery(
 function readExpectedOutcome({ directory, nodeDir }: DataDirectoryHandle): Expected {
   const lineage = readInPlaceIntent(nodeDir)?.lineage;
   return lineage === undefined
-    ? { clusterId: parseHexId(readOrder(directory)?.clusterId ?? "0"), at: 0 }
-    : { clusterId: lineage.clusterId, at: orderedAt(lineage) };
+    ? { clusterId: parseHexId(readRestoreIntent(directory)?.clusterId ?? "0"), at: 0 }
+    : { clusterId: lineage.clusterId, at: recoveryConfirmedAt(lineage) };
 }
 
 /** Rethrows an error of a recovery step, with the assurance that no data were deleted. */

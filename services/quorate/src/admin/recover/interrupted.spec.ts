@@ -1,12 +1,12 @@
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { carryOutOrder, readOrder, stage, writeOrder, type RecoveryOrder } from "@quorate/member";
+import { applyRestoreIntent, readRestoreIntent, stage, writeRestoreIntent, type RestoreRecoveryIntent } from "@quorate/member";
 import { readMember } from "@quorate/member-folder";
 import { openMemberCopy } from "@quorate/raft-node";
 import { openRestorePoint } from "../restore/restore-point";
 
-const ORDER: RecoveryOrder = {
+const ORDER: RestoreRecoveryIntent = {
   ...{ name: "m1", peerUrls: [], cluster: "north", memberId: "a", clusterId: "b", formerIds: [] },
   ...{ revision: 1000, aside: "former-1", isStaged: false },
 };
@@ -25,25 +25,25 @@ describe("an interrupted recovery", () => {
       from: join(__dirname, "../restore/testdata/format-1/plain"),
     });
     await stage(dir, ORDER, point.state, { clusterId: 9n, fork: { term: 1, index: 1, revision: 1 } });
-    await carryOutOrder(dir);
+    await applyRestoreIntent(dir);
   });
 
   afterEach(() => rmSync(dir, { recursive: true }));
 
   it("starts anew if the new data were half made, and keeps the former ones", async () => {
-    writeOrder(dir, AGAIN);
+    writeRestoreIntent(dir, AGAIN);
     mkdirSync(join(dir, "recovery.new/state"), { recursive: true });
     writeFileSync(join(dir, "recovery.new/state/CURRENT"), "half");
-    expect(await carryOutOrder(dir)).toBe("done");
+    expect(await applyRestoreIntent(dir)).toBe("done");
     expect([await revision("member"), await revision("former-1/member")]).toEqual([2000, 1000]);
   });
 
   it.each(["before", "after"])("goes on from %s the new data were put in place", async (moment) => {
     if (moment === "before") renameSync(join(dir, "member"), join(dir, "recovery.new"));
     rmSync(join(dir, "member.json"));
-    writeOrder(dir, { ...ORDER, revision: 5, isStaged: true });
-    await carryOutOrder(dir);
-    expect([await revision("member"), readMember(dir)?.clusterId, readOrder(dir)]).toEqual([
+    writeRestoreIntent(dir, { ...ORDER, revision: 5, isStaged: true });
+    await applyRestoreIntent(dir);
+    expect([await revision("member"), readMember(dir)?.clusterId, readRestoreIntent(dir)]).toEqual([
       1000,
       0xbn,
       undefined,
@@ -52,8 +52,8 @@ describe("an interrupted recovery", () => {
 
   it("is withdrawn if the data are corrupt, and moves nothing", async () => {
     writeFileSync(join(dir, "member/state/CURRENT"), "damaged");
-    writeOrder(dir, AGAIN);
-    await expect(carryOutOrder(dir)).rejects.toThrow();
-    expect([readOrder(dir), existsSync(join(dir, "former-1"))]).toEqual([undefined, false]);
+    writeRestoreIntent(dir, AGAIN);
+    await expect(applyRestoreIntent(dir)).rejects.toThrow();
+    expect([readRestoreIntent(dir), existsSync(join(dir, "former-1"))]).toEqual([undefined, false]);
   });
 });
