@@ -1,7 +1,7 @@
 import { invariant, Heap, type HeapItem } from "@quorate/base";
 
 /** Identifies a flow by its name at each level, such as user, connection and prefix. All paths of one queue have the same length. */
-export type SharePath = readonly (string | number)[];
+export type FlowPath = readonly (string | number)[];
 
 /** The handle of a queued item, with which it can be taken or removed. */
 export interface Ticket<T> {
@@ -12,7 +12,7 @@ export interface Ticket<T> {
 interface Entry<T> extends Ticket<T> {
   readonly arrival: number;
   /** Unset when the item has left the queue. */
-  share: Flow<T> | undefined;
+  flow: Flow<T> | undefined;
   before: Entry<T> | undefined;
   after: Entry<T> | undefined;
 }
@@ -82,7 +82,7 @@ export class FairQueue<T> {
   }
 
   /** Returns the total cost of the items queued under a path. The path may be shorter than those of the items. */
-  waitingCost(path: SharePath = []): number {
+  waitingCost(path: FlowPath = []): number {
     let flow: Flow<T> | undefined = this.#root;
     for (const name of path) flow = flow?.members?.get(name);
     return flow?.waiting ?? 0;
@@ -93,11 +93,11 @@ export class FairQueue<T> {
    *
    * @param cost Above 0, in any unit.
    */
-  push(path: SharePath, item: T, cost: number): Ticket<T> {
+  push(path: FlowPath, item: T, cost: number): Ticket<T> {
     const flow = this.#getOrCreateFlow(path);
     invariant(flow.members === undefined, "all paths of a fair queue have the same length");
     const arrival = this.#arrivals++;
-    const entry: Entry<T> = { item, cost, arrival, share: flow, before: flow.last, after: undefined };
+    const entry: Entry<T> = { item, cost, arrival, flow, before: flow.last, after: undefined };
     if (flow.last === undefined) flow.first = entry;
     else flow.last.after = entry;
     flow.last = entry;
@@ -124,7 +124,7 @@ export class FairQueue<T> {
   }
 
   /** Charges the flows of a path for work whose cost was not known in advance. */
-  charge(path: SharePath, cost: number): void {
+  charge(path: FlowPath, cost: number): void {
     propagate(this.#getOrCreateFlow(path), 0, cost);
   }
 
@@ -147,7 +147,7 @@ export class FairQueue<T> {
     return entries.sort((a, b) => a.arrival - b.arrival);
   }
 
-  #getOrCreateFlow(path: SharePath): Flow<T> {
+  #getOrCreateFlow(path: FlowPath): Flow<T> {
     if (this.#newFlows > NEW_FLOWS_MAX + this.#size) {
       this.#newFlows = 0;
       this.#root.forgetIdle();
@@ -162,13 +162,13 @@ export class FairQueue<T> {
   }
 
   #unlink(entry: Entry<T>, chargedCost: number): void {
-    const { share: flow, before: previous, after: next } = entry;
+    const { flow, before: previous, after: next } = entry;
     if (flow === undefined) return;
     if (previous === undefined) flow.first = next;
     else previous.after = next;
     if (next === undefined) flow.last = previous;
     else next.before = previous;
-    entry.share = undefined;
+    entry.flow = undefined;
     entry.before = undefined;
     entry.after = undefined;
     this.#size -= 1;

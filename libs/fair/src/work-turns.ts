@@ -1,5 +1,5 @@
 import type { Scheduler } from "@quorate/base";
-import { FairQueue, type SharePath } from "./fair-queue";
+import { FairQueue, type FlowPath } from "./fair-queue";
 
 export interface WorkTurnsOptions {
   /** The cost of the work that is done in one turn of the event loop. */
@@ -34,7 +34,7 @@ export class WorkTurns {
    *
    * @returns A function that cancels the work if it is still queued.
    */
-  add(flow: SharePath, work: Work): () => void {
+  add(flow: FlowPath, work: Work): () => void {
     if (this.#waiting.size === 0 && this.#remainingBudget > 0) {
       this.#remainingBudget -= work.cost;
       work.run();

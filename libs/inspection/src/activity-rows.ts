@@ -12,7 +12,7 @@ import {
   type Wait,
   type Waits,
 } from "./activity";
-import { durationText, numberText, shareText, shortened, sizeText } from "./amounts";
+import { durationText, numberText, percentText, shortened, sizeText } from "./amounts";
 import { keyLabel } from "./key-text";
 import type { NamedWatchers } from "./watchers";
 
@@ -57,7 +57,7 @@ export function rankingTable(
     head: [TITLES[ranking], "Share", "Requests/s", "Writes/s", "Bytes/s", ...(hasKeys ? ["Recent key"] : [])],
     rows: shownLoads.map((load) => [
       ranking === "prefixes" ? keyLabel(load.name) : shortened(load.name),
-      shareText(load[sortBy], total[sortBy]),
+      percentText(load[sortBy], total[sortBy]),
       numberText(load.requests / RANKED_SECONDS),
       numberText((load.writes - load.failedWrites) / RANKED_SECONDS),
       sizeText(load.bytes / RANKED_SECONDS),

@@ -21,7 +21,7 @@ export function numberText(value: number): string {
   return (value < 10 ? Math.round(value * 10) / 10 : Math.round(value)).toLocaleString("en-US");
 }
 
-export function shareText(part: number, total: number): string {
+export function percentText(part: number, total: number): string {
   return `${total === 0 ? 0 : Math.round((100 * part) / total)} %`;
 }
 

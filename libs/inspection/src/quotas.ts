@@ -1,6 +1,6 @@
 // The utilization of quotas, as commands, the web UI and the metrics show it.
 import type { TextTable } from "./activity-rows";
-import { numberText, shareText, shortened, sizeText } from "./amounts";
+import { numberText, percentText, shortened, sizeText } from "./amounts";
 
 /** Maps the name of each quota limit, as flags and metrics spell it, to its field in the API. */
 export const QUOTA_LIMITS = {
@@ -61,7 +61,7 @@ export function quotaTable(gauges: readonly QuotaGauge[], rowsMax: number): Text
         resource,
         quotaAmountText(resource, used),
         quotaAmountText(resource, limit),
-        shareText(used, limit),
+        percentText(used, limit),
       ]),
   };
 }

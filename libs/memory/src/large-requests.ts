@@ -1,6 +1,6 @@
 import type { Clock, Instant, Timer } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
-import type { Share } from "@quorate/protocol";
+import type { FlowKey } from "@quorate/protocol";
 import { NO_PRESSURE, type MemoryPressure } from "./memory-pressure";
 
 /** How much of a large request a client may send before it is admitted. This is the initial flow-control window of HTTP/2. */
@@ -48,7 +48,7 @@ export class LargeRequests {
     private readonly memory: MemoryPressure = NO_PRESSURE,
   ) {}
 
-  enter(request: LargeRequest, bytes: number, flow: Share): void {
+  enter(request: LargeRequest, bytes: number, flow: FlowKey): void {
     this.#waiting.set(request, { ticket: this.#queue.push(flow, request, bytes), since: this.clock.now() });
     this.#admit();
   }

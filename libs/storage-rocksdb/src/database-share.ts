@@ -19,7 +19,7 @@ export interface SharedDatabase {
  * Lets one other thread read a database. Native code crashes if a database is closed during a read. So `close` waits for the
  * reader, and the reader checks before each read that the database is open. The threads use shared memory for this.
  */
-export class DatabaseShare {
+export class DatabaseReadLock {
   readonly #cells: Int32Array<SharedArrayBuffer>;
   readonly #handle: BigInt64Array<SharedArrayBuffer>;
 

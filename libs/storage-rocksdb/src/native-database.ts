@@ -8,7 +8,7 @@ import {
 } from "@quorate/storage";
 import type * as binding from "@nxtedition/rocksdb/binding";
 import { makeDirectory } from "@quorate/files";
-import type { DatabaseShare } from "./database-share";
+import type { DatabaseReadLock } from "./database-share";
 import { engine } from "./engine";
 import { FileGuard } from "./file-guard";
 import { openErrorOf, readErrorOf, writeErrorOf } from "./native-errors";
@@ -24,7 +24,7 @@ export interface NativeDatabaseOptions {
   /** Background threads for flushes and compactions. */
   readonly parallelism: number;
   /** Lets another thread read the database while it is open. */
-  readonly share?: DatabaseShare | undefined;
+  readonly readLock?: DatabaseReadLock | undefined;
 }
 
 /**
@@ -97,7 +97,7 @@ export class NativeDatabase {
   #open = true;
   #writeFailure: unknown;
   #closed: Promise<void> | undefined;
-  #readLock: DatabaseShare | undefined;
+  #readLock: DatabaseReadLock | undefined;
   /** Protects the database's files from other programs. Only the thread that opened the database has a guard, and may write. */
   #guard: FileGuard | undefined;
 
@@ -120,7 +120,7 @@ export class NativeDatabase {
    * @throws {StorageOpenError | StorageLockedError | StorageCorruptionError} The text says what to do.
    */
   static async open(options: NativeDatabaseOptions): Promise<NativeDatabase> {
-    const { directory, createIfMissing, parallelism, share: readLock } = options;
+    const { directory, createIfMissing, parallelism, readLock } = options;
     engine(); // its error is not about this directory
     let opened: NativeDatabase | undefined;
     try {

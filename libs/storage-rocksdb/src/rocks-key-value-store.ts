@@ -10,7 +10,7 @@ import type {
 import type { ColumnOptions } from "@nxtedition/rocksdb/binding";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { DatabaseShare } from "./database-share";
+import type { DatabaseReadLock } from "./database-share";
 import { NativeDatabase, type NativeBatch } from "./native-database";
 import { QUARANTINE_PREFIX } from "./overlaid-copy";
 import { SPARE_SUFFIX } from "./wal-guard";
@@ -45,7 +45,7 @@ export interface RocksKeyValueStoreOptions<Column extends string = string> {
   /** Default false: a missing database is an error. */
   readonly createIfMissing?: boolean;
   /** Lets another thread read the store while it is open. */
-  readonly share?: DatabaseShare | undefined;
+  readonly readLock?: DatabaseReadLock | undefined;
 }
 
 const MIB = 1024 * 1024;
@@ -108,7 +108,7 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
     const database = await NativeDatabase.open({
       directory,
       createIfMissing,
-      share: options.share,
+      readLock: options.readLock,
       parallelism: BACKGROUND_THREADS,
       columns: Object.fromEntries(columns.map((name) => [name, columnOptions(name)])),
     });

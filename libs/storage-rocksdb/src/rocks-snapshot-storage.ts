@@ -6,7 +6,7 @@ import type { LogIndex } from "@quorate/raft";
 import { type KeyValueStore, type SnapshotStorage } from "@quorate/storage";
 import { invariant } from "@quorate/base";
 import { syncDirectoryAsync, makeDirectory } from "@quorate/files";
-import type { DatabaseShare } from "./database-share";
+import type { DatabaseReadLock } from "./database-share";
 import { RocksKeyValueStore, type RocksKeyValueStoreOptions } from "./rocks-key-value-store";
 
 export interface RocksSnapshotStorageOptions<Column extends string> extends Omit<
@@ -18,7 +18,7 @@ export interface RocksSnapshotStorageOptions<Column extends string> extends Omit
   /** The index after which the log begins. A snapshot sealed at this index becomes the state. */
   readonly compacted: LogIndex;
   /** Lets another thread read the state, but not a new snapshot. */
-  readonly share?: DatabaseShare | undefined;
+  readonly readLock?: DatabaseReadLock | undefined;
 }
 
 const STATE = "state";
@@ -132,14 +132,14 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
 }
 
 function openStore<Column extends string>(
-  { directory, share: readLock, ...options }: RocksSnapshotStorageOptions<Column>,
+  { directory, readLock, ...options }: RocksSnapshotStorageOptions<Column>,
   name: string,
 ): Promise<RocksKeyValueStore<Column>> {
   return RocksKeyValueStore.open({
     ...options,
     directory: join(directory, name),
     createIfMissing: true,
-    share: name === STATE ? readLock : undefined,
+    readLock: name === STATE ? readLock : undefined,
   });
 }
 

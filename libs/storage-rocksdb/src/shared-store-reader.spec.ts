@@ -4,21 +4,21 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
-import { CLOSED, DatabaseShare, OPEN } from "./database-share";
+import { CLOSED, DatabaseReadLock, OPEN } from "./database-share";
 import { RocksKeyValueStore } from "./rocks-key-value-store";
 import { SharedStoreReader } from "./shared-store-reader";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-share-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-function open(directory: string, share: DatabaseShare): Promise<RocksKeyValueStore<"one">> {
+function open(directory: string, share: DatabaseReadLock): Promise<RocksKeyValueStore<"one">> {
   return RocksKeyValueStore.open({
     directory: join(root, directory),
     columns: ["one"],
     cacheBytes: 2 ** 20,
     memtableBytes: 2 ** 20,
     createIfMissing: true,
-    share,
+    readLock: share,
   });
 }
 
@@ -30,8 +30,8 @@ function put(store: RocksKeyValueStore<"one">, key: string, value: string): void
 
 describe("SharedStoreReader", () => {
   it("reads the owner's writes until the store is closed, and then from the next store", async () => {
-    const share = new DatabaseShare();
-    const reader = new SharedStoreReader<"one">(new DatabaseShare(share.memory));
+    const share = new DatabaseReadLock();
+    const reader = new SharedStoreReader<"one">(new DatabaseReadLock(share.memory));
     const read = (): string | undefined =>
       reader.read((store) => {
         const rows = store.scan("one", utf8("a"), undefined); // left open: the reader closes it
@@ -51,7 +51,7 @@ describe("SharedStoreReader", () => {
   });
 
   it("sets no time limit for a read, and stops waiting when the reader's thread has ended", () => {
-    const share = new DatabaseShare();
+    const share = new DatabaseReadLock();
     share.open(7n);
     share.enter();
     const limits: (number | undefined)[] = [];
@@ -68,7 +68,7 @@ describe("SharedStoreReader", () => {
   });
 
   it("keeps the owner from closing the store during a read", async () => {
-    const share = new DatabaseShare();
+    const share = new DatabaseReadLock();
     share.open(7n);
     expect(share.enter()).toEqual({ generation: 1, handle: 7n });
     // A reader that ends only once the owner waits for it: `notify` returns how many threads it has woken.

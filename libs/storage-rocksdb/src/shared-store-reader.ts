@@ -1,5 +1,5 @@
 import type { KeyValueStore } from "@quorate/storage";
-import type { DatabaseShare } from "./database-share";
+import type { DatabaseReadLock } from "./database-share";
 import { NativeDatabase } from "./native-database";
 
 /** The operations on a store of another thread. */
@@ -7,10 +7,10 @@ export type KeyValueReads<Column extends string> = Pick<KeyValueStore<Column>, "
 
 /** Reads a store that another thread has opened and may close or replace at any time. */
 export class SharedStoreReader<Column extends string> {
-  readonly #readLock: DatabaseShare;
+  readonly #readLock: DatabaseReadLock;
   #attached: { readonly generation: number; readonly database: NativeDatabase } | undefined;
 
-  constructor(readLock: DatabaseShare) {
+  constructor(readLock: DatabaseReadLock) {
     this.#readLock = readLock;
   }
 

@@ -81,7 +81,7 @@ export class SimpleTokens implements TokenProvider {
   }
 
   start(): Subscription {
-    return this.#uses.share();
+    return this.#uses.startGossip();
   }
 
   #verify(tokenKey: string, token: string): VerifiedToken | undefined {

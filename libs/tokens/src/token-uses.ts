@@ -58,7 +58,7 @@ export class TokenUses {
   }
 
   /** Starts to exchange uses and revocations with the cluster's other gateways and fan-outs. */
-  share(): Subscription {
+  startGossip(): Subscription {
     const { cluster } = this.dependencies;
     this.#cluster = cluster;
     if (cluster === undefined) return { unsubscribe: () => undefined };

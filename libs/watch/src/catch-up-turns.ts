@@ -1,11 +1,11 @@
-import { FairQueue, type SharePath, type Ticket } from "@quorate/fair";
+import { FairQueue, type FlowPath, type Ticket } from "@quorate/fair";
 import type { Watcher } from "./watcher";
 
 /** The fixed cost of a read, in addition to its events. The unit is one event. */
 const READ_COST = 100;
 /** The name of the flow that reads for the watcher that is furthest behind of all. No connection has this name. */
 const OLDEST_FLOW = "";
-const OLDEST_PATH: SharePath = ["oldest", "", ""];
+const OLDEST_PATH: FlowPath = ["oldest", "", ""];
 
 /**
  * Chooses the watcher for which past events are read next. Clients are scheduled fairly by the number of events read for them, and each connection reads for its oldest watcher: the one that is furthest behind.
@@ -14,7 +14,7 @@ const OLDEST_PATH: SharePath = ["oldest", "", ""];
  */
 export class CatchUpTurns {
   readonly #queue = new FairQueue<string>();
-  readonly #tickets = new Map<string, { readonly ticket: Ticket<string>; readonly path: SharePath }>();
+  readonly #tickets = new Map<string, { readonly ticket: Ticket<string>; readonly path: FlowPath }>();
   #chosenFlow: string | undefined;
 
   /** Returns the watcher to read for. The choice stays the same until {@link served} is called, or the set of waiting connections changes. */
@@ -34,7 +34,7 @@ export class CatchUpTurns {
     }
     for (const [name, { stream }] of oldest) {
       if (this.#tickets.has(name)) continue;
-      const path = name === OLDEST_FLOW ? OLDEST_PATH : ["clients", ...stream.share];
+      const path = name === OLDEST_FLOW ? OLDEST_PATH : ["clients", ...stream.flow];
       this.#tickets.set(name, { ticket: this.#queue.push(path, name, READ_COST), path });
     }
     this.#chosenFlow = this.#queue.next?.item;

@@ -24,7 +24,7 @@ export class DeliveryTurns {
     if (!this.isLarge(stream)) return void this.#smallDeliveries.add(stream);
     if (this.#tickets.has(stream)) return;
     this.#smallDeliveries.delete(stream);
-    this.#tickets.set(stream, this.#largeDeliveries.push(stream.share, stream, stream.queue.waitingBytes));
+    this.#tickets.set(stream, this.#largeDeliveries.push(stream.flow, stream, stream.queue.waitingBytes));
   }
 
   delete(stream: HubStream): void {
@@ -41,7 +41,7 @@ export class DeliveryTurns {
     for (const end = this.takenBytes + largeBytes; this.hasLarge && this.takenBytes < end;) {
       const { item: stream, cost } = this.#largeDeliveries.next!;
       this.#largeDeliveries.shift();
-      this.#largeDeliveries.charge(stream.share, stream.queue.waitingBytes - cost); // the items that came while it waited
+      this.#largeDeliveries.charge(stream.flow, stream.queue.waitingBytes - cost); // the items that came while it waited
       this.#tickets.delete(stream);
       this.takenBytes += stream.queue.waitingBytes;
       streams.push(stream);

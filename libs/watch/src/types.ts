@@ -5,7 +5,7 @@ import type { KeyRange, Revision } from "@quorate/mvcc";
 export type StreamId = Brand<bigint, "StreamId">;
 
 /** The fair-queue flow of a stream: its client, and the connection within that client. */
-export type StreamShare = readonly [client: string, connection: string];
+export type StreamFlow = readonly [client: string, connection: string];
 
 /** Identifies the fan-out process that serves a stream. 64 random bits, new at each start. */
 export type SourceId = Brand<bigint, "SourceId">;

@@ -40,7 +40,7 @@ import { endOfRevision, replay, type Part, type ReplayGroup } from "./replay";
 import type {
   EventPosition,
   StreamId,
-  StreamShare,
+  StreamFlow,
   WatchCommand,
   WatchDelivery,
   WatcherNumber,
@@ -68,7 +68,7 @@ const GROUPING_THRESHOLD = 32;
 const STREAM_BYTES = 3 * 1024;
 /** The grace period, in ticks, in which watchers that were synced before a gap may still read compacted history. A node keeps that history no longer. */
 export const GRACE_TICKS = 30;
-const DEFAULT_FLOW: StreamShare = ["", ""];
+const DEFAULT_FLOW: StreamFlow = ["", ""];
 
 /** All events of the revisions after `prevRevision` up to `revision`. */
 export interface FeedBatch {
@@ -132,7 +132,7 @@ export class WatchHub {
     /** The position at which the feed starts. */
     start: { readonly revision: Revision; readonly compactRevision: Revision },
     /** Is notified when streams and watchers allocate or free memory. */
-    private readonly memory?: { count(flow: StreamShare, bytes: number): void },
+    private readonly memory?: { count(flow: StreamFlow, bytes: number): void },
   ) {
     this.#pending = new DeliveryTurns(options.smallDeliveryBytesMax);
     this.#window = new EventWindow(options.windowBytesMax, start.revision);
@@ -748,7 +748,7 @@ export class WatchHub {
 
   #trackMemory(stream: HubStream, bytes: number): void {
     stream.bytes += bytes;
-    this.memory?.count(stream.share, bytes);
+    this.memory?.count(stream.flow, bytes);
   }
 
   #push(stream: HubStream, item: WatchDelivery["items"][number]): void {

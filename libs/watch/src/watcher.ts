@@ -5,7 +5,7 @@ import { PartJoiner } from "./part-joiner";
 import type {
   EventPosition,
   StreamId,
-  StreamShare,
+  StreamFlow,
   WatchDelivery,
   WatcherNumber,
   WatcherSpec,
@@ -44,10 +44,10 @@ export class HubStream {
 
   constructor(
     readonly id: StreamId,
-    readonly share: StreamShare,
+    readonly flow: StreamFlow,
     options: { readonly windowBytes: number; readonly deliveriesMax: number; readonly takesParts: boolean },
   ) {
-    this.connection = JSON.stringify(share);
+    this.connection = JSON.stringify(flow);
     this.queue = new DeliveryQueue(options);
     this.joiner = options.takesParts ? undefined : new PartJoiner();
   }

@@ -41,7 +41,7 @@ import {
   SERVICE_NAME,
   SERVICE_QUEUE,
   serviceOf,
-  shareOfSender,
+  flowOfSender,
   tryDecode,
   WATCH_COMMAND_LISTS,
   WATCH_CONTROLS,
@@ -460,7 +460,7 @@ export class Fanout {
     let commandCount = 0;
     if (request.kind === "open") commandCount = request.open.commands.length;
     else if (request.kind === "control") commandCount = request.control.commands.length;
-    this.#applicationScheduler.add(shareOfSender({ address }), {
+    this.#applicationScheduler.add(flowOfSender({ address }), {
       cost: REQUEST_COST + Math.max(payload.length, COMMAND_COST * commandCount),
       run: () => this.#mailbox.tell(request),
       refuse,

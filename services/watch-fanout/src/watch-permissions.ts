@@ -9,10 +9,10 @@ import {
 import { equalBytes } from "@quorate/base";
 import type { KeyRange } from "@quorate/mvcc";
 import { callerOfToken, type TokenProvider } from "@quorate/tokens";
-import type { StreamShare } from "@quorate/watch";
+import type { StreamFlow } from "@quorate/watch";
 import type { FeedPosition } from "@quorate/wire";
 import { GrpcCode } from "@quorate/grpc";
-import { FAILURES, type FailureName, inboxOf, shareOfSender, type AuthStamp } from "@quorate/protocol";
+import { FAILURES, type FailureName, inboxOf, flowOfSender, type AuthStamp } from "@quorate/protocol";
 
 /** The sender of a watch that no gateway has checked. */
 export interface Application {
@@ -127,10 +127,10 @@ export class WatchPermissions {
    *
    * @param reply The reply subject of the application's request.
    */
-  shareOf({ token, service }: Application, reply: string): StreamShare {
+  flowOf({ token, service }: Application, reply: string): StreamFlow {
     const { tokens } = this;
     const caller = this.#access.state.isEnabled && callerOfToken({ access: this.#access, tokens }, token);
-    return shareOfSender({
+    return flowOfSender({
       caller: typeof caller === "object" ? caller : undefined,
       address: inboxOf(reply),
       service,

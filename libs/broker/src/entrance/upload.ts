@@ -1,6 +1,6 @@
 import { compactLast } from "@quorate/base";
 import type { IncompleteRequest, IncompleteRequests, LargeRequest, LargeRequests } from "@quorate/memory";
-import { hostOf, shareOfSender } from "@quorate/protocol";
+import { hostOf, flowOfSender } from "@quorate/protocol";
 import type { NatsPipe } from "./nats-pipe";
 
 /** Messages up to this size are read without waiting for a slot. A wait blocks the whole connection, with its pings. The client library gives up a connection whose pings go unanswered for a second, so its messages of up to 512 KiB must not wait. */
@@ -49,7 +49,7 @@ export class Upload implements IncompleteRequest, LargeRequest {
     this.#isWaiting = true;
     this.#isLarge = true;
     pipe.hold();
-    largeRequests.enter(this, bytes, shareOfSender({ address: this.address }));
+    largeRequests.enter(this, bytes, flowOfSender({ address: this.address }));
   }
 
   /** Adds a chunk of the payload. Returns the complete payload after its last chunk, unless the message was refused. */

@@ -32,7 +32,7 @@ describe("a bucket", () => {
     }
     expect([...bucket.rows(keyOf(700))]).toHaveLength(ROWS - 700);
     expect(textOf(bucket.lastKey()!)).toBe(textOf(keyOf(ROWS - 1)));
-    expect([bucket.shareBefore(utf8("a")), bucket.shareBefore(utf8("z"))]).toEqual([0, 1]);
+    expect([bucket.fractionBefore(utf8("a")), bucket.fractionBefore(utf8("z"))]).toEqual([0, 1]);
   });
 });
 

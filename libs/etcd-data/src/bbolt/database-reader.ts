@@ -83,7 +83,7 @@ export class BucketReader {
   }
 
   /** Estimates the fraction of the bucket's pages that come before `key`, from 0 to 1. */
-  shareBefore(key: Uint8Array): number {
+  fractionBefore(key: Uint8Array): number {
     const path = this.#pathTo((page) => findChildIndex(page, key));
     const { page: leaf } = path.pop()!;
     const leafFraction = leaf.count === 0 ? 1 : countBelow(leaf, key) / leaf.count;

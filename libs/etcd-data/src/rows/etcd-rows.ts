@@ -132,8 +132,8 @@ export class EtcdHistory {
   }
 
   /** Estimates the fraction of the history that comes before a revision, from 0 to 1. */
-  shareBefore(main: number): number {
-    return this.#bucket.shareBefore(revisionKey({ main, sub: 0, isTombstone: false }));
+  fractionBefore(main: number): number {
+    return this.#bucket.fractionBefore(revisionKey({ main, sub: 0, isTombstone: false }));
   }
 }
 

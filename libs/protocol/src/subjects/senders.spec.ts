@@ -1,4 +1,4 @@
-import { inboxOf, SERVICE_HEADER, serviceHeaders, serviceOf, shareOfSender } from "./senders";
+import { inboxOf, SERVICE_HEADER, serviceHeaders, serviceOf, flowOfSender } from "./senders";
 
 describe("inboxOf", () => {
   it.each([
@@ -34,7 +34,7 @@ describe("the name of a service", () => {
 
   it("counts as a connection in shares, and not at all beside a user", () => {
     const sender = { address: "_INBOX.XkRAXqIJ", service: "user root" };
-    expect(shareOfSender(sender)).toEqual(["nats", "service user root"]);
-    expect(shareOfSender({ ...sender, caller: { user: "ann" } })).toEqual(["user ann", sender.address]);
+    expect(flowOfSender(sender)).toEqual(["nats", "service user root"]);
+    expect(flowOfSender({ ...sender, caller: { user: "ann" } })).toEqual(["user ann", sender.address]);
   });
 });

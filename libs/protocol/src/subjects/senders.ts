@@ -43,7 +43,7 @@ function percentDecoded(text: string): string {
 }
 
 /** Identifies a flow of a fair queue, on two levels: the client, and within it the service or connection. */
-export type Share = readonly [client: string, part: string];
+export type FlowKey = readonly [client: string, part: string];
 
 /** What is known about the sender of a request. */
 export interface Sender {
@@ -60,7 +60,7 @@ const USER_PREFIX = "user ";
 const USERS_INBOX = /^quorate\.[^.]+\.inbox\.[^.]+$/;
 
 /** Returns a sender's flow in the fair queues. A client is identified by its user, else by the name in its certificate, else by its host, so that opening more connections gains nothing. Anybody can claim the name of a service, so a name counts only as much as a connection. */
-export function shareOfSender({ caller, certifiedName, address = "", service }: Sender): Share {
+export function flowOfSender({ caller, certifiedName, address = "", service }: Sender): FlowKey {
   const user = caller?.user || certifiedName;
   if (user !== undefined) return [USER_PREFIX + user, address];
   return [hostOf(address), service === undefined ? address : `service ${service}`];

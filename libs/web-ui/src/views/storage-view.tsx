@@ -6,7 +6,7 @@ import {
   numberText,
   quotaTable,
   ROWS_MAX,
-  shareText,
+  percentText,
   keyLabel,
   sizeText,
   USAGE_ORDERS,
@@ -95,7 +95,7 @@ function Space({ overview }: { readonly overview: Overview }): VNode {
     <Card title="Space">
       <p>
         Keys, values and history take <b>{sizeText(usedBytes)}</b>
-        {quotaBytes > 0 && `: ${shareText(usedBytes, quotaBytes)} of the quota of ${sizeText(quotaBytes)}`}.
+        {quotaBytes > 0 && `: ${percentText(usedBytes, quotaBytes)} of the quota of ${sizeText(quotaBytes)}`}.
       </p>
       <p>{historyText(overview)}</p>
       {alarms.length === 0 && <p class="quiet">No alarm is active.</p>}
@@ -175,7 +175,7 @@ function prefixCells(row: UsageRow, totalBytes: number): ComponentChildren[] {
     sizeText(row.bytes),
     <>
       <progress aria-hidden value={row.bytes} max={totalBytes || 1} />{" "}
-      <span class="share">{shareText(row.bytes, totalBytes)}</span>
+      <span class="share">{percentText(row.bytes, totalBytes)}</span>
     </>,
     numberText(row.keys),
     growthText(row),

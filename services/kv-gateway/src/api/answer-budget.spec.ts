@@ -1,10 +1,10 @@
 import { NO_PRESSURE } from "@quorate/memory";
 import * as fc from "fast-check";
-import type { Share } from "@quorate/protocol";
+import type { FlowKey } from "@quorate/protocol";
 import { ResponseBudget, type MemoryReservation } from "./answer-budget";
 
-const ONE: Share = ["one", ""];
-const OTHER: Share = ["other", ""];
+const ONE: FlowKey = ["one", ""];
+const OTHER: FlowKey = ["other", ""];
 
 /** Collects the result of each call of `grow`, in order. */
 function growing() {

@@ -10,7 +10,7 @@
 import { invariant, type JoinedBytes } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
 import { NO_PRESSURE, type MemoryPressure } from "@quorate/memory";
-import type { Share } from "@quorate/protocol";
+import type { FlowKey } from "@quorate/protocol";
 import type { PartFetcher } from "../call/answer-parts";
 import type { ResponseCallback } from "../call/api-method";
 
@@ -33,7 +33,7 @@ export interface ResponseBudgetOptions {
 
 /** A response that holds memory or waits for some. */
 interface Holder {
-  readonly share: Share;
+  readonly flow: FlowKey;
   bytes: number;
   /** True while its bytes count against the allowance for small responses. */
   isShort: boolean;
@@ -103,7 +103,7 @@ export class ResponseBudget {
   }
 
   /** Returns the bytes in use by the large responses of one connection. */
-  usedBytesOf(flow: Share): number {
+  usedBytesOf(flow: FlowKey): number {
     return this.#byConnection.get(connectionOf(flow)) ?? 0;
   }
 
@@ -112,8 +112,8 @@ export class ResponseBudget {
     return this.#grants;
   }
 
-  open(flow: Share): MemoryReservation {
-    const holder: Holder = { share: flow, bytes: 0, isShort: true, waiting: undefined, ticket: undefined };
+  open(flow: FlowKey): MemoryReservation {
+    const holder: Holder = { flow, bytes: 0, isShort: true, waiting: undefined, ticket: undefined };
     let reserved = 0;
     return {
       grow: (bytes, onSettled, isLast = false) => {
@@ -144,8 +144,8 @@ export class ResponseBudget {
       return request.settled(undefined);
     }
     holder.waiting = request;
-    if (holder === this.#first) this.#queue.charge(holder.share, request.bytes);
-    else holder.ticket = this.#queue.push(holder.share, holder, Math.max(1, request.bytes));
+    if (holder === this.#first) this.#queue.charge(holder.flow, request.bytes);
+    else holder.ticket = this.#queue.push(holder.flow, holder, Math.max(1, request.bytes));
     this.#serve();
   }
 
@@ -249,7 +249,7 @@ export class ResponseBudget {
     holder.ticket = undefined;
   }
 
-  #countLarge({ share: flow }: Holder, bytes: number): void {
+  #countLarge({ flow }: Holder, bytes: number): void {
     this.#largeBytes += bytes;
     const usedBytes = this.usedBytesOf(flow) + bytes;
     if (usedBytes === 0) this.#byConnection.delete(connectionOf(flow));
@@ -257,7 +257,7 @@ export class ResponseBudget {
   }
 }
 
-export function connectionOf(flow: Share): string {
+export function connectionOf(flow: FlowKey): string {
   return flow.join(" ");
 }
 

@@ -1,9 +1,9 @@
 import { lendMemory } from "@quorate/base";
-import type { Share } from "@quorate/protocol";
+import type { FlowKey } from "@quorate/protocol";
 import type { PartFetcher, NextPart } from "../call/answer-parts";
 import { fail, type ResponseCallback, type CallContext } from "../call/api-method";
 import { unknownOutcome, type RequestFailure } from "../call/request-failure";
-import { shareOf } from "../call/shares";
+import { flowOfCall } from "../call/shares";
 import { ResponseBudget, respondWithReservation, type MemoryReservation } from "./answer-budget";
 import { FETCHING_BYTES, StreamingSlots } from "./passing-answers";
 
@@ -52,7 +52,7 @@ export class LargeResponseDelivery {
     const header = new Uint8Array(borrowedHeader);
     // Streamed parts become garbage, which must be collected as fast as they come.
     parts.counters.push((bytes) => void this.budget.recordArrival(bytes));
-    const flow = shareOf(context);
+    const flow = flowOfCall(context);
     if (context.takesParts === true)
       return this.claimPassing(flow, parts.isOfWrite, (slot) =>
         respondWithReservation(header, slot, done, { parts }),
@@ -75,7 +75,7 @@ export class LargeResponseDelivery {
    * @param admitted Called once, possibly at once. The slot must be released.
    */
   claimPassing(
-    flow: Share,
+    flow: FlowKey,
     isOfWrite: boolean,
     admitted: (slot: Pick<MemoryReservation, "release">) => void,
   ): void {
@@ -87,7 +87,7 @@ export class LargeResponseDelivery {
    *
    * @param granted Called once, possibly at once. The reservation must be released.
    */
-  claimWhole(flow: Share, isOfWrite: boolean, bytes: number, granted: (reservation: MemoryReservation) => void): void {
+  claimWhole(flow: FlowKey, isOfWrite: boolean, bytes: number, granted: (reservation: MemoryReservation) => void): void {
     const usesWriteBudget = isOfWrite && bytes <= this.#joinedWrites.bytesMax && !this.budget.hasRoom(bytes, true);
     const reservation = (usesWriteBudget ? this.#joinedWrites : this.budget).open(flow);
     reservation.takeAll(bytes, () => granted(reservation));
@@ -111,7 +111,7 @@ export class LargeResponseDelivery {
     return false;
   }
 
-  #join(header: Uint8Array, parts: PartFetcher, flow: Share, done: ResponseCallback): void {
+  #join(header: Uint8Array, parts: PartFetcher, flow: FlowKey, done: ResponseCallback): void {
     parts.next((first) => {
       if (first.kind === "lost") return done({ kind: "failed", failure: first.failure });
       if (!this.#mayJoin(parts, first.totalBytes, done)) return;

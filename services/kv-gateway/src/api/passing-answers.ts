@@ -1,4 +1,4 @@
-import type { Share } from "@quorate/protocol";
+import type { FlowKey } from "@quorate/protocol";
 import { ResponseBudget, connectionOf, type MemoryReservation } from "./answer-budget";
 
 /** The memory of one response whose parts are being fetched: the parts that are prefetched, here and at the member. */
@@ -23,7 +23,7 @@ export class StreamingSlots {
    *
    * @param admitted Called once, possibly at once. The slot must be released.
    */
-  enter(flow: Share, admitted: (slot: Pick<MemoryReservation, "release">) => void): void {
+  enter(flow: FlowKey, admitted: (slot: Pick<MemoryReservation, "release">) => void): void {
     const connection = connectionOf(flow);
     const connectionBudget = this.#byConnection.getOrInsertComputed(
       connection,

@@ -1,6 +1,6 @@
 import { Deque } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
-import { shareOfSender } from "@quorate/protocol";
+import { flowOfSender } from "@quorate/protocol";
 import type { RoutedCall } from "../call/routed-call";
 import { BULK_COST } from "./call-costs";
 import { prefixOf, staysInPrefix } from "./key-prefixes";
@@ -42,11 +42,11 @@ export class CallTurns<C extends RoutedCall> {
   /** The client to which all waiting calls belong, if there is only one. */
   get onlyClient(): string | undefined {
     const call = this.#queue.isOneClient ? this.#queue.next?.item.waiting?.call : undefined;
-    return call && shareOfSender(call)[0];
+    return call && flowOfSender(call)[0];
   }
 
   push(call: C, cost: number): void {
-    const [client, service] = shareOfSender(call);
+    const [client, service] = flowOfSender(call);
     const { address: connection = "" } = call;
     const connectionQueue = this.#getOrCreateConnection(`${client} ${connection}`, service, cost);
     // Calls without a key, such as compactions, are grouped by their kind.

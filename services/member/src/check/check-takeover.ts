@@ -74,7 +74,7 @@ function etcdDataFindings(
   const copied = verdict.kind === "usable" ? verdict.record.progress.revision : 0;
   const { revision, all, rest: remaining } = etcd.withStore((store) => {
     const total = estimateCost(store);
-    const remainingFraction = copied >= store.revision ? 0 : 1 - store.history.shareBefore(copied + 1);
+    const remainingFraction = copied >= store.revision ? 0 : 1 - store.history.fractionBefore(copied + 1);
     return {
       revision: store.revision,
       all: total,

@@ -206,7 +206,7 @@ export class Conversion implements AsyncDisposable {
     return open;
   }
 
-  async #afterStep({ what, share }: Parameters<Pace>[0]): Promise<void> {
+  async #afterStep({ what, fraction: share }: Parameters<Pace>[0]): Promise<void> {
     if (performance.now() >= this.#reportAt) {
       this.#reportAt = performance.now() + REPORT_MS;
       this.#open?.copy.sync();

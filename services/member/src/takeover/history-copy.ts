@@ -43,7 +43,7 @@ const NOTHING_COPIED: CopyProgress = {
 export type Pace = (step: {
   readonly what: Phase;
   readonly bytes: number;
-  readonly share: number;
+  readonly fraction: number;
 }) => Promise<void>;
 export type Phase = "copying" | "finding deleted keys" | "compacting" | "verifying";
 
@@ -98,7 +98,7 @@ export class HistoryCopy {
     do {
       const { bytes, share } = this.#copyStep();
       copied += bytes;
-      await this.pace({ what: "copying", bytes, share });
+      await this.pace({ what: "copying", bytes, fraction: share });
     } while (this.#progress.revision < Math.max(goal.revision, this.#progress.compactRevision));
     if (this.#progress.gapBefore > 0) await this.#forgetDeleted(await log());
     this.#updateProgress({ gapBefore: 0, wholeAt: goal.consistentIndex });
@@ -109,7 +109,7 @@ export class HistoryCopy {
   async compact(): Promise<void> {
     const upTo = Math.min(this.#progress.compactRevision, this.#progress.revision) as Revision;
     while (this.loader.compactStep(upTo, COMPACTION_BUDGET))
-      await this.pace({ what: "compacting", bytes: COMPACTION_BUDGET * ROW_BYTES, share: 0 });
+      await this.pace({ what: "compacting", bytes: COMPACTION_BUDGET * ROW_BYTES, fraction: 0 });
   }
 
   /** Makes the copy durable. */
@@ -128,7 +128,7 @@ export class HistoryCopy {
       if (store !== this.#lastReadStore) this.#onNewTransaction(store, main);
       for (const row of store.history.changes(main, sub)) {
         if (bytes >= STEP_BYTES && row.main > last!.main)
-          return { revision: last!.main, share: store.history.shareBefore(row.main) };
+          return { revision: last!.main, share: store.history.fractionBefore(row.main) };
         const change = changeOf(row);
         if (change !== undefined) changes.push(change);
         bytes += row.row.value.length + ROW_BYTES;
@@ -176,7 +176,7 @@ export class HistoryCopy {
     for (const { keys, bytes, compactRevision } of deletedKeys(versions, gapBefore, this.database)) {
       if (compactRevision > this.#progress.compactRevision) this.sync({ compactRevision });
       this.loader.forget(keys);
-      await this.pace({ what: "finding deleted keys", bytes, share: 0 });
+      await this.pace({ what: "finding deleted keys", bytes, fraction: 0 });
     }
   }
 

@@ -376,7 +376,7 @@ class Preparation {
     rmSync(preparedDirectory(this.given.directory), { recursive: true, force: true });
   }
 
-  async #afterStep({ what, bytes, share }: Parameters<Pace>[0]): Promise<void> {
+  async #afterStep({ what, bytes, fraction: share }: Parameters<Pace>[0]): Promise<void> {
     if (!this.#isFollowing) this.dependencies.progress(what, share);
     const now = performance.now();
     if (now >= this.#nextDiskCheckAt) {

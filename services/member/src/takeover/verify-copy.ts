@@ -32,7 +32,7 @@ export async function verifyCopy(
     fraction = database.read(({ history }) => {
       for (const row of history.changes(from.main, from.sub)) {
         if (row.main > revision) break;
-        if (bytes >= STEP_BYTES) return Math.min(history.shareBefore(row.main), 0.999);
+        if (bytes >= STEP_BYTES) return Math.min(history.fractionBefore(row.main), 0.999);
         rows.push(row);
         bytes += row.row.value.length + ROW_BYTES;
         from = { main: row.main, sub: row.sub + 1 };
@@ -51,7 +51,7 @@ export async function verifyCopy(
       if (etcdHash !== undefined && (isCurrent || row.main > etcdHash.compactRevision))
         hash = crc32c(row.row.value, crc32c(row.row.key, hash));
     }
-    await pace({ what: "verifying", bytes, share: fraction });
+    await pace({ what: "verifying", bytes, fraction });
   }
   const compactRevision = database.read((store) => store.compactRevision);
   if (compactRevision > revision) return "overtaken";

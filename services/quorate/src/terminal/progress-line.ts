@@ -14,7 +14,7 @@ export class ProgressBar {
   #shownAt: number;
   #isLineOpen = false;
   /** The time and progress of the first update in the current step. The estimate of the time left starts there. */
-  #start: { readonly at: number; readonly share: number } | undefined;
+  #start: { readonly at: number; readonly fraction: number } | undefined;
   #fraction = 0;
 
   constructor(
@@ -33,7 +33,7 @@ export class ProgressBar {
     const { isTTY } = this.output;
     const now = this.now();
     if (this.#start === undefined || fraction < this.#fraction || this.#fraction === 0)
-      this.#start = { at: now, share: fraction };
+      this.#start = { at: now, fraction };
     const isEnding = fraction >= 1 && this.#fraction < 1 && this.#isLineOpen;
     this.#fraction = fraction;
     if (now - this.#shownAt < (isTTY ? TERMINAL_INTERVAL_MS : LOG_INTERVAL_MS) && !isEnding) return;
@@ -59,7 +59,7 @@ export class ProgressBar {
 
   #timeLeft(now: number): string {
     const tookMs = now - this.#start!.at;
-    const gained = this.#fraction - this.#start!.share;
+    const gained = this.#fraction - this.#start!.fraction;
     if (tookMs < ESTIMATE_AFTER_MS || gained <= 0 || this.#fraction >= 1) return "";
     return `, about ${durationText(Math.max(1, (tookMs * (1 - this.#fraction)) / gained / 1000))} left`;
   }

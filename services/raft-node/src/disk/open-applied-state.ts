@@ -49,12 +49,12 @@ export function stateMemoryOf(budget: MemoryBudget, quotaBytes: number): StateMe
 export async function openAppliedState(
   directory: string,
   compacted: LogIndex,
-  { share, store, rows }: Pick<RocksSnapshotStorageOptions<StateColumn>, "share"> & Partial<StateMemory> = {},
+  { readLock: share, store, rows }: Pick<RocksSnapshotStorageOptions<StateColumn>, "readLock"> & Partial<StateMemory> = {},
 ): Promise<AppliedState> {
   const storage = await RocksSnapshotStorage.open<StateColumn>({
     directory,
     compacted,
-    share,
+    readLock: share,
     ...store,
     columns: STATE_COLUMNS,
     smallColumns: SMALL_COLUMNS,

@@ -6,7 +6,7 @@ import { awaitedRecovery } from "@quorate/lineage";
 import { LOG_DIRECTORY, directoryIdOf } from "@quorate/member-folder";
 import type { EntryId } from "@quorate/raft";
 import type { LogFoundation, LogStart } from "@quorate/storage";
-import { DatabaseShare } from "@quorate/storage-rocksdb";
+import { DatabaseReadLock } from "@quorate/storage-rocksdb";
 import type { Logger } from "@quorate/telemetry";
 import { ReaderFallback } from "../answers/reader-fallback";
 import { endOf } from "../log/log-end";
@@ -166,7 +166,7 @@ function openState(
   stack: AsyncDisposableStack,
   { threadDirectory, logger, report, failed, meters }: OpenDataDependencies,
 ): { readonly thread: ApplierThread; readonly applier: ReaderFallback } {
-  const share = new DatabaseShare();
+  const share = new DatabaseReadLock();
   // If the process exits without an orderly stop, its threads end one after another. The reader must not use the
   // database after the applier thread has ended, because native code would crash.
   const closeShare = (): void => share.close(EXIT_WAIT_MS_MAX);

@@ -1,7 +1,7 @@
 import { type ActorRef, systemClock, systemScheduler } from "@quorate/base";
 import type { CacheBudget } from "@quorate/memory";
 import type { LogIndex } from "@quorate/raft";
-import { DatabaseShare } from "@quorate/storage-rocksdb";
+import { DatabaseReadLock } from "@quorate/storage-rocksdb";
 import { ApplierActor, type ApplierOptions } from "../apply/applier-actor";
 import { FileApplyCrashes } from "../apply/apply-crashes";
 import { BackgroundPace } from "../disk/background-pace";
@@ -39,11 +39,11 @@ void runThread(APPLIER_CODECS, async (data: ApplierThreadData, owner, keeper) =>
     tell: (report) => owner.tellAll(report.kind === "together" ? report.reports : [report]),
   };
   const { directory, compacted, logEnd, options, share: memory } = data;
-  const share = new DatabaseShare(memory);
+  const share = new DatabaseReadLock(memory);
   // Ends the access of the reader thread before this thread ends, also after an error.
   process.on("exit", () => share.close());
   const state = await openAppliedState(directory, compacted, {
-    share,
+    readLock: share,
     ...data.memory,
   });
   const background = new BackgroundPace(options.background, {

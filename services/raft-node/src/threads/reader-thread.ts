@@ -1,6 +1,6 @@
 import { systemClock } from "@quorate/base";
 import type { StateColumn } from "@quorate/state-machine";
-import { DatabaseShare, loadEngine, SharedStoreReader } from "@quorate/storage-rocksdb";
+import { DatabaseReadLock, loadEngine, SharedStoreReader } from "@quorate/storage-rocksdb";
 import { ReaderActor, type ReaderOptions } from "../answers/reader-actor";
 import { READER_CODECS } from "./applier-port";
 import { runThread } from "./thread-main";
@@ -14,7 +14,7 @@ export interface ReaderThreadData {
 
 void runThread(READER_CODECS, ({ share, options }: ReaderThreadData, reports) => {
   loadEngine(); // now, because an upgrade may replace the installed files before the first read
-  const store = new SharedStoreReader<StateColumn>(new DatabaseShare(share));
+  const store = new SharedStoreReader<StateColumn>(new DatabaseReadLock(share));
   const actor = new ReaderActor(options, {
     read: (work) => store.read(work),
     reports,

@@ -5,7 +5,7 @@ import { memoryBudget, type MemoryBudget } from "@quorate/memory";
 import type { AppliedPosition, Membership, StoreCondition } from "@quorate/state-machine";
 import { lendMemory } from "@quorate/base";
 import type { LogStart } from "@quorate/storage";
-import type { DatabaseShare } from "@quorate/storage-rocksdb";
+import type { DatabaseReadLock } from "@quorate/storage-rocksdb";
 import type { Logger } from "@quorate/telemetry";
 import { REUSED_BYTES_MIN } from "../answers/answer-memory";
 import type { ReaderMessage, ReaderReport } from "../answers/reader-actor";
@@ -124,7 +124,7 @@ export function startApplier(
     start,
     share,
     meters,
-  }: { readonly start: LogStart; readonly share: DatabaseShare; readonly meters: ThreadMeters },
+  }: { readonly start: LogStart; readonly share: DatabaseReadLock; readonly meters: ThreadMeters },
   handlers: {
     readonly report: (report: ApplierReport) => void;
     readonly failed: (error: Error) => void;
@@ -195,7 +195,7 @@ export function startApplier(
 export function startReader(
   directory: string,
   { clusterId, memberId }: NodeOptions,
-  share: DatabaseShare,
+  share: DatabaseReadLock,
   { report, logger }: { readonly report: (report: ReaderReport) => void; readonly logger: Logger },
 ): ThreadRef<ReaderMessage, ReaderReport, unknown> {
   const data: ReaderThreadData = { share: share.memory, options: { clusterId, memberId, ...SLICE_LIMITS } };

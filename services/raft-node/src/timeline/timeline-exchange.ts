@@ -45,7 +45,7 @@ export class TimelineExchange {
   }
 
   /** Stores new events and spans, and sends them to the other members. */
-  share({ events, spans }: TimelineContents): void {
+  broadcast({ events, spans }: TimelineContents): void {
     const { transport, subjects } = this.dependencies;
     this.store.add({ events, spans });
     const request = this.#request({ told: events, spans });

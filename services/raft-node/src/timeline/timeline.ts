@@ -135,7 +135,7 @@ export class Timeline {
     if ((query.clusterId ?? ownClusterId) !== ownClusterId) return "{}";
     // Only members name the cluster. Events from another process must be passed on to the other members.
     if (query.clusterId === undefined && query.told !== undefined)
-      this.#exchange.share({ events: query.told });
+      this.#exchange.broadcast({ events: query.told });
     if (query.revisions !== undefined) this.#recordRevision();
     return JSON.stringify(this.dependencies.store.respond(query));
   }
@@ -176,7 +176,7 @@ export class Timeline {
       this.dependencies.wallClock(),
       this.#applied.position.term,
     );
-    if (events.length > 0) this.#exchange.share({ events });
+    if (events.length > 0) this.#exchange.broadcast({ events });
   }
 
   leadershipChanged({ term, leader }: { readonly term: Term; readonly leader: MemberId | undefined }): void {
@@ -246,7 +246,7 @@ export class Timeline {
   }
 
   #record(id: string, event: EventFields, time = this.dependencies.wallClock()): void {
-    this.#exchange.share({ events: [{ id, time, ...event }] });
+    this.#exchange.broadcast({ events: [{ id, time, ...event }] });
   }
 
   #recordOnce(id: string, event: EventFields): void {
@@ -367,7 +367,7 @@ export class Timeline {
     const time = this.dependencies.wallClock();
     leading.seen = { revision, time };
     if (revision <= (seen?.revision ?? this.dependencies.store.spans.at(-1)?.[1] ?? 0)) return;
-    this.#exchange.share({
+    this.#exchange.broadcast({
       spans: [
         seen === undefined ? [revision, revision, 0, time] : [seen.revision + 1, revision, seen.time, time],
       ],

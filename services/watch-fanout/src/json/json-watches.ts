@@ -2,7 +2,7 @@ import { utf8 } from "@quorate/base";
 import type {
   SourceId,
   StreamId,
-  StreamShare,
+  StreamFlow,
   WatchCommand,
   WatchDelivery,
   WatcherNumber,
@@ -97,7 +97,7 @@ export class JsonWatches {
     hub: WatchHub,
     { request, inbox, application }: Omit<JsonOpenMessage, "kind">,
     now: number,
-    flow?: StreamShare,
+    flow?: StreamFlow,
   ): { readonly stream: StreamId; readonly create: WatchCommand } {
     this.#opened += 1n;
     const stream = BigInt.asUintN(64, this.source + this.#opened) as StreamId;

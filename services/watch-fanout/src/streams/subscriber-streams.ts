@@ -20,7 +20,7 @@ import {
   encodeWatchOpened,
   packDelivery,
   type RevisionTraces,
-  type Share,
+  type FlowKey,
   type WatchControl,
   type WatchOpen,
   type WatchOrigin,
@@ -365,7 +365,7 @@ export class SubscriberStreams {
     if (refusal !== undefined) return refuse(reply, refusal);
     const { min, max } = STREAM_WINDOW_BYTES;
     // Only a gateway may name the client. A stream without a client's name gets a flow of its own.
-    const flow = application === undefined ? open.share : permissions.shareOf(application, reply);
+    const flow = application === undefined ? open.share : permissions.flowOf(application, reply);
     hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts, flow ?? ["", deliver]);
     this.#streams.set(id, { deliver, reply, whole: needsSingleMessage, application, heardAt: clock.now() });
     this.#openedWhileCutOff?.set(id, clock.now());
@@ -377,7 +377,7 @@ export class SubscriberStreams {
     const { hub, clock, permissions } = this.dependencies;
     const current = hub();
     if (current === undefined) return this.#json.refuse(message, NO_NODE);
-    const flow = permissions.shareOf(message.application, message.inbox);
+    const flow = permissions.flowOf(message.application, message.inbox);
     const { stream: id, create } = this.#json.open(current, message, clock.now(), flow);
     this.#openedWhileCutOff?.set(id, clock.now());
     this.#execute({ id, first: 1, commands: [create] }, revision);
@@ -459,7 +459,7 @@ export class SubscriberStreams {
     const { permissions, quotas, guard, tell } = this.dependencies;
     const refusal = (): Refusal | undefined =>
       permissions.refusalOfNew(application, ranges) ??
-      this.#checkMemory(permissions.shareOf(application, reply), ranges);
+      this.#checkMemory(permissions.flowOf(application, reply), ranges);
     const forbidden = refusal();
     const user =
       forbidden === undefined && quotas?.isOn === true ? permissions.userOf(application) : undefined;
@@ -476,7 +476,7 @@ export class SubscriberStreams {
     });
   }
 
-  #checkMemory(flow: Share, ranges: readonly KeyRange[]): Refusal | undefined {
+  #checkMemory(flow: FlowKey, ranges: readonly KeyRange[]): Refusal | undefined {
     const text = this.dependencies.clientMemory?.refusalOf(flow, totalWatcherBytes(ranges));
     return text === undefined
       ? undefined

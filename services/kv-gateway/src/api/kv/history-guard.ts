@@ -23,12 +23,12 @@
  */
 import { Deque, type Clock } from "@quorate/base";
 import { durationText } from "@quorate/inspection";
-import { hasQuotaMarginFlag, isUser, shareOfSender, type Share } from "@quorate/protocol";
+import { hasQuotaMarginFlag, isUser, flowOfSender, type FlowKey } from "@quorate/protocol";
 import { isHistoryToBlame, reserveBytesOf } from "@quorate/wire";
 import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome, RoutedCall } from "../../call/routed-call";
-import { shareOf } from "../../call/shares";
+import { flowOfCall } from "../../call/shares";
 import type { LimitListener } from "../../middleware/limits/limit-counters";
 import { NO_NAME, PrefixNames } from "../../middleware/metrics/prefix-names";
 import type { KnownRoom, LeaderTracker } from "../../routing/leader-tracker";
@@ -96,7 +96,7 @@ export class HistoryGuard {
       Math.max(space.freeBytes - this.#pendingBytes, Math.min(space.freeBytes, reserveBytes / 2)) - bytes;
     // The writes of each client are counted only once history takes more than half of the space that it may have.
     if (historyBytes > remainingBytes) {
-      const [client, host] = writerNames(shareOf(context));
+      const [client, host] = writerNames(flowOfCall(context));
       const prefix = this.#prefixes.of(call.key);
       const periodMs = Math.max(RECENT_MS_MIN, space.keptMs);
       this.#recentByClient.age(call.startedAt, periodMs);
@@ -133,7 +133,7 @@ export class HistoryGuard {
     this.#pendingBytes += bytes;
     this.#unreportedWrites.push({ bytes, revision: this.routing.newest.revision, at: this.clock.now() });
     if (space.historyBytes + this.#pendingBytes <= space.freeBytes - this.#pendingBytes) return;
-    const [client, host] = writerNames(shareOfSender(call));
+    const [client, host] = writerNames(flowOfSender(call));
     const prefix = this.#prefixes.of(call.key);
     this.#recentByClient.add(client, prefix, bytes);
     if (host !== undefined) this.#recentByHost.add(host, prefix, bytes);
@@ -168,7 +168,7 @@ export class HistoryGuard {
  * Returns the names under which a write is counted. A client with a user is counted as that user alone. Otherwise each service or
  * connection is a client, because a host may run many programs, and its host is counted separately.
  */
-function writerNames([userOrHost, connection]: Share): readonly [client: string, host?: string] {
+function writerNames([userOrHost, connection]: FlowKey): readonly [client: string, host?: string] {
   return isUser(userOrHost) ? [userOrHost] : [connection, userOrHost];
 }
 

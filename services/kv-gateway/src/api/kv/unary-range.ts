@@ -17,7 +17,7 @@ import {
   fail,
 } from "../../call/api-method";
 import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
-import { shareOf } from "../../call/shares";
+import { flowOfCall } from "../../call/shares";
 import { ChunkedCollector, ContiguousCollector, type ResponseCollector } from "./collected-answer";
 import { RangeSlices, type SliceReader } from "./range-slices";
 
@@ -94,7 +94,7 @@ export class UnaryRange implements Abandonable {
   /** Returns how many more bytes the connection may use for joined responses. */
   #connectionAllowance(): number {
     const { responseBudget } = this.dependencies;
-    return this.#takesParts ? responseBudget.bytesMax / 2 - responseBudget.usedBytesOf(shareOf(this.#call.context)) : Infinity;
+    return this.#takesParts ? responseBudget.bytesMax / 2 - responseBudget.usedBytesOf(flowOfCall(this.#call.context)) : Infinity;
   }
 
   #startStallTimer(): void {
@@ -153,10 +153,10 @@ export class UnaryRange implements Abandonable {
         // There is no memory for this slice. Keeping it while it waits would use that memory anyway. So it is dropped, and read again once
         // its memory is reserved.
         returnMemory(outcome.bytes);
-        this.#reservation = responseBudget.open(shareOf(context));
+        this.#reservation = responseBudget.open(flowOfCall(context));
         return this.#reservation.reserve(length, retry);
       }
-      const reservation = this.#reservation ?? responseBudget.open(shareOf(context));
+      const reservation = this.#reservation ?? responseBudget.open(flowOfCall(context));
       this.#reservation = undefined;
       if (outcome.next === undefined) return this.#respondLarge(outcome, reservation);
       const dependencies = {
@@ -322,7 +322,7 @@ class LargeRange implements Abandonable {
     this.#collector.drop();
     this.#slices.abandon();
     this.#reservation.release();
-    this.#reservation = this.dependencies.responseBudget.open(shareOf(this.call.context));
+    this.#reservation = this.dependencies.responseBudget.open(flowOfCall(this.call.context));
     this.#slices = this.#open();
     this.#reservation.reserve(bytes, () => this.#slices.next());
   }

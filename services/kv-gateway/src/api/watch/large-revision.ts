@@ -1,13 +1,13 @@
 import { pushAll } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import type { Share } from "@quorate/protocol";
+import type { FlowKey } from "@quorate/protocol";
 import { watchEventsSize } from "@quorate/wire";
 import type { ResponseBudget, MemoryReservation, ResponseRefusal } from "../answer-budget";
 import { encodeEvents, HEAD_BYTES, type ResponseFormat } from "./revision-answers";
 
 export interface LargeRevisionOptions {
   readonly revision: Revision;
-  readonly share: Share;
+  readonly flow: FlowKey;
   readonly form: ResponseFormat;
   /** The largest response that the client accepts, in bytes. */
   readonly responseBytesMax: number;
@@ -31,7 +31,7 @@ export class LargeRevision {
     readonly options: LargeRevisionOptions,
     private readonly budget: ResponseBudget,
   ) {
-    this.#reservation = budget.open(options.share);
+    this.#reservation = budget.open(options.flow);
   }
 
   /** True if the events were dropped for lack of memory. */

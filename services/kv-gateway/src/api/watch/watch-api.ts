@@ -1,7 +1,7 @@
 import { WatchConnection } from "@quorate/client/internal";
 import type { Clock, Prng, Scheduler } from "@quorate/base";
 import type { ClientMemory } from "@quorate/memory";
-import { shareOfSender, type Share } from "@quorate/protocol";
+import { flowOfSender, type FlowKey } from "@quorate/protocol";
 import type { WatcherQuotas } from "@quorate/tokens";
 import { InstanceChoice, type Transport } from "@quorate/transport";
 import type { StreamId } from "@quorate/watch";
@@ -62,7 +62,7 @@ const WATCH_RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 const SHARED_WINDOW_BYTES_MIN = 16 * 1024;
 /** For this long after a fan-out was found to be cut off, the local fan-out isn't preferred, because it may be that one. */
 const AVOID_LOCAL_FANOUT_MS = 10_000;
-const GATEWAY_FLOW = shareOfSender({});
+const GATEWAY_FLOW = flowOfSender({});
 
 /** Opens watch streams. Each has its own stream from a fan-out. */
 export class WatchApi {
@@ -183,7 +183,7 @@ export class WatchApi {
     const jitter = 1 + (prng.next() % 1000) / 10_000;
     const stream: WatchStream = new WatchStream(
       {
-        share: flow,
+        flow,
         isOwn: flow === GATEWAY_FLOW,
         progressNotifyMs: watchProgressNotifyMs * jitter,
         requiresLeader: requireLeader,
@@ -234,7 +234,7 @@ export class WatchApi {
   }
 
   #connect(
-    flow: Share,
+    flow: FlowKey,
     consumer: ConstructorParameters<typeof WatchConnection>[1]["consumer"],
     lost?: () => void,
   ): WatchConnection {

@@ -1,7 +1,7 @@
 import { DecodeError } from "@quorate/protocol";
 import { decodeWatchRequest, type WatchRequest } from "@quorate/wire";
 import { definite } from "../../call/request-failure";
-import { shareOf } from "../../call/shares";
+import { flowOfCall } from "../../call/shares";
 import { type StreamMethod, ENDED } from "../../call/stream-method";
 import type { RequestTraces } from "../../middleware/tracing/request-traces";
 import type { WatchApi } from "./watch-api";
@@ -37,7 +37,7 @@ export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod 
       traces.watchers(context),
       responseBytesMax,
       watchable,
-      shareOf(context),
+      flowOfCall(context),
     );
     if (stream === undefined) return ENDED;
     return {

@@ -21,7 +21,7 @@ import {
   type WatchResponse,
 } from "@quorate/wire";
 import { SharedMessages } from "@quorate/grpc";
-import type { QuotaRefusal, Share, WatchOrigin } from "@quorate/protocol";
+import type { QuotaRefusal, FlowKey, WatchOrigin } from "@quorate/protocol";
 import {
   goErrorText,
   identityOf,
@@ -57,7 +57,7 @@ export interface WatchSink {
 }
 
 export interface WatchStreamOptions {
-  readonly share: Share;
+  readonly flow: FlowKey;
   /** True if the gateway itself watches, for a lock or an election. That call was admitted already, so its watchers skip the memory check. */
   readonly isOwn: boolean;
   readonly progressNotifyMs: number;
@@ -231,7 +231,7 @@ export class WatchStream {
     this.#requests = new RequestLine({
       untilCurrent: this.#waitForAuthState(undefined),
       costOf: queuedRequestBytes,
-      untilTurn: (cost) => untilTurn(dependencies.turns.requests, options.share, cost),
+      untilTurn: (cost) => untilTurn(dependencies.turns.requests, options.flow, cost),
       untilCounted: (refused) => this.#waitForQuota(refused),
       handle: (request, overQuota) => this.#handle(request, overQuota),
     });
@@ -437,7 +437,7 @@ export class WatchStream {
   }
 
   #checkMemory(range: PackedRange): Refusal | undefined {
-    const { isOwn: isInternal, share: flow } = this.options;
+    const { isOwn: isInternal, flow } = this.options;
     const text = isInternal ? undefined : this.dependencies.memory?.refusalOf(flow, watcherMemory(range));
     return text === undefined ? undefined : quorateRefusal(definite("too-many-streams", text));
   }
@@ -445,7 +445,7 @@ export class WatchStream {
   #trackMemory(bytes: number): void {
     if (this.#isEnded) return;
     this.#bytes += bytes;
-    this.dependencies.memory?.count(this.options.share, bytes);
+    this.dependencies.memory?.count(this.options.flow, bytes);
   }
 
   #trackExpectedMemory(bytes: number): void {
@@ -520,7 +520,7 @@ export class WatchStream {
     const schedulerWait =
       items.length === 0
         ? undefined
-        : untilTurn(this.dependencies.turns.deliveries, this.options.share, costOfItems(items));
+        : untilTurn(this.dependencies.turns.deliveries, this.options.flow, costOfItems(items));
     const wait = inSequence(knowsAuthState ? undefined : this.#waitForAuthState(authVersion), schedulerWait);
     this.#deliveries.add(() => this.#deliver(items, delivery, origin), wait);
   }
@@ -615,10 +615,10 @@ export class WatchStream {
   #handlePart(watcher: ClientWatcher, part: EventsItem): void {
     const { watchId, number } = watcher;
     const { responseBudget } = this.dependencies;
-    const { responseBytesMax, share: flow } = this.options;
+    const { responseBytesMax, flow } = this.options;
     if (watcher.large?.isComplete !== false) {
       const form = this.#responseFormat(watcher);
-      watcher.large = new LargeRevision({ revision: part.next, share: flow, form, responseBytesMax }, responseBudget);
+      watcher.large = new LargeRevision({ revision: part.next, flow, form, responseBytesMax }, responseBudget);
     }
     const { large } = watcher;
     const cancelReason = large.announce(part.events);

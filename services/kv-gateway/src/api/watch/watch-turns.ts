@@ -1,6 +1,6 @@
 import type { Scheduler } from "@quorate/base";
 import { WorkTurns } from "@quorate/fair";
-import type { Share } from "@quorate/protocol";
+import type { FlowKey } from "@quorate/protocol";
 import type { WatchItem } from "@quorate/watch";
 import type { Wait } from "./waiting-line";
 
@@ -26,7 +26,7 @@ export function newWatchTurns(scheduler: Scheduler): WatchTurns {
   };
 }
 
-export function untilTurn(scheduler: WorkTurns, flow: Share, cost: number): Wait {
+export function untilTurn(scheduler: WorkTurns, flow: FlowKey, cost: number): Wait {
   return (run) => scheduler.add(flow, { cost, run });
 }
 

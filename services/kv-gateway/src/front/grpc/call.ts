@@ -20,7 +20,7 @@ import {
   type LargeRequest,
   type LargeRequests,
 } from "@quorate/memory";
-import { hostOf, shareOfSender, type Sender, operationNamed } from "@quorate/protocol";
+import { hostOf, flowOfSender, type Sender, operationNamed } from "@quorate/protocol";
 import { tokenOf } from "@quorate/tokens";
 import {
   definite,
@@ -186,7 +186,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
       return;
     stream.isWindowFrozen = true;
     this.#isLarge = true;
-    largeRequests.enter(this, bytes, shareOfSender(sender));
+    largeRequests.enter(this, bytes, flowOfSender(sender));
   }
 
   #trackIncomplete(bytes: number): void {

@@ -9,7 +9,7 @@ import {
 } from "@quorate/memory";
 import { tokenOf } from "@quorate/tokens";
 import { invalidTimeoutText, timeoutMsOf, firstValue } from "@quorate/grpc";
-import { hostOf, shareOfSender } from "@quorate/protocol";
+import { hostOf, flowOfSender } from "@quorate/protocol";
 import type { FailureListener } from "../../call/request-failure";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
 import type { CallContext } from "../../call/api-method";
@@ -103,7 +103,7 @@ export function awaitTurn(
   };
   request.pause();
   response.on("close", () => largeRequests.leave(large));
-  largeRequests.enter(large, bytes, shareOfSender({ address: addressOf(request.socket ?? {}) }));
+  largeRequests.enter(large, bytes, flowOfSender({ address: addressOf(request.socket ?? {}) }));
 }
 
 /**

@@ -17,7 +17,7 @@ import {
 } from "../../call/api-method";
 import { definite, identityOf, statusOf, type RequestFailure } from "../../call/request-failure";
 import type { ResponseMemoryHandle, CallOutcome } from "../../call/routed-call";
-import { shareOf } from "../../call/shares";
+import { flowOfCall } from "../../call/shares";
 
 /** A batch starts to read no further response while this many bytes are being read. A member holds several copies of a response during that time. */
 const READING_BYTES_MAX = 1024 * 1024;
@@ -94,7 +94,7 @@ export class BatchResponseCollector {
     const chunks = this.#chunks();
     const length = chunks.reduce((sum, chunk) => sum + lengthOf(chunk), 0);
     const { delivery } = this.memory;
-    const flow = shareOf(this.context);
+    const flow = flowOfCall(this.context);
     const isOfWrite = unread.some((parts) => parts.isOfWrite);
     if (length > MESSAGE_BYTES_MAX) {
       const acquireSlot: AcquireSlot = (admitted) => delivery.claimPassing(flow, isOfWrite, admitted);

@@ -1,6 +1,6 @@
 import type { ClientMemory } from "@quorate/memory";
 import { definite } from "../../call/request-failure";
-import { shareOf } from "../../call/shares";
+import { flowOfCall } from "../../call/shares";
 import { ENDED, type StreamMethod } from "../../call/stream-method";
 
 /** The memory of an open call, from its HTTP/2 stream to its method. */
@@ -10,7 +10,7 @@ const STREAM_BYTES = 5 * 1024;
 export function withinMemory(name: string, method: StreamMethod, memory: ClientMemory): StreamMethod {
   return (context, sink) => {
     // Each method is counted separately, so that a connection with many watchers can still renew its leases.
-    const [client, connection] = shareOf(context);
+    const [client, connection] = flowOfCall(context);
     const flow = [client, `${connection} ${name}`] as const;
     const refusal = memory.refusalOf(flow, STREAM_BYTES);
     if (refusal !== undefined) {

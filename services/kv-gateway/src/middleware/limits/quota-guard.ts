@@ -38,7 +38,7 @@ export class QuotaGuard {
     const { view, watchersByUser: held } = dependencies;
     this.rates = new RateQuotas({
       ...dependencies,
-      share: (uses) => this.#broadcast({ rates: { sender: id, uses } }),
+      publishUsage: (uses) => this.#broadcast({ rates: { sender: id, uses } }),
     });
     const limits = (): Map<string, number> => (this.#watcherLimits ??= collectWatcherLimits(view));
     this.watchers = new WatcherQuotas(id, { ...dependencies, countOpenWatchers: held, limits });

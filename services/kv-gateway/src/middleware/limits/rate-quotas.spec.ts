@@ -36,7 +36,7 @@ function build(quotas: Readonly<Record<string, QuotaLimits>>) {
         clock,
         view,
         access: () => access,
-        share: (uses) => {
+        publishUsage: (uses) => {
           for (const other of gateways.toSpliced(at, 1)) for (const use of uses) other.heard(use);
         },
       }),

@@ -19,7 +19,7 @@ export interface RateQuotasDependencies {
   readonly view: Pick<QuotaView, "prefixes" | "users">;
   readonly access: () => Pick<AccessControl, "refusalOfWrite"> | undefined;
   /** Publishes this gateway's usage to the other gateways. */
-  readonly share: (uses: RateUse[]) => void;
+  readonly publishUsage: (uses: RateUse[]) => void;
 }
 
 type Costs = Map<Rate, number>;
@@ -155,7 +155,7 @@ export class RateQuotas {
       return { prefix: subject.prefix, user: subject.user, isRequests: name === "requestRate", amount };
     });
     this.#unpublishedCosts.clear();
-    this.dependencies.share(uses);
+    this.dependencies.publishUsage(uses);
   }
 }
 

@@ -2,7 +2,7 @@ import type { MemoryPressure } from "@quorate/memory";
 import type { Clock, Timer } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
 import { operationNamed } from "@quorate/protocol";
-import { shareOf } from "../../call/shares";
+import { flowOfCall } from "../../call/shares";
 import type { StreamMethod, StreamSink, StreamCall } from "../../call/stream-method";
 import type { LimitListener } from "./limit-counters";
 
@@ -56,7 +56,7 @@ export class StreamPacer {
           this.#rangeStreams.add(sink);
           call.receive(request);
         };
-        ticket = this.#waiting.push(shareOf(context), begin, 1);
+        ticket = this.#waiting.push(flowOfCall(context), begin, 1);
         if (this.#rangeStreams.size >= RANGE_STREAMS_MAX) this.limitReached("memory");
         this.#beginWaiting();
       };

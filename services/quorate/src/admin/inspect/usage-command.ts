@@ -6,7 +6,7 @@ import {
   keyText,
   numberText,
   quotaTable,
-  shareText,
+  percentText,
   shortened,
   sizeText,
   USAGE_ORDERS,
@@ -108,7 +108,7 @@ function renderUsage(rows: readonly UsageRow[]): Uint8Array {
     rows.map((row) => [
       "  ".repeat(row.depth) + (shortened(row.name) || "(all keys)"),
       sizeText(row.bytes),
-      shareText(row.bytes, rows[0]!.bytes),
+      percentText(row.bytes, rows[0]!.bytes),
       numberText(row.keys),
       growthText(row),
     ]),

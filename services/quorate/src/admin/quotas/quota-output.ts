@@ -1,5 +1,5 @@
 import type { Quota } from "@quorate/client";
-import { QUOTA_LIMIT_NAMES, QUOTA_LIMITS, quotaAmountText, shareText } from "@quorate/inspection";
+import { QUOTA_LIMIT_NAMES, QUOTA_LIMITS, quotaAmountText, percentText } from "@quorate/inspection";
 import {
   fieldLines,
   jsonLine,
@@ -64,7 +64,7 @@ function limitRows({ limits, use }: Quota): Record<"resource" | "used" | "limit"
       resource,
       limit: quotaAmountText(resource, limit),
       used: used === undefined ? "" : quotaAmountText(resource, used),
-      share: used === undefined ? "" : shareText(used, limit),
+      share: used === undefined ? "" : percentText(used, limit),
     };
   });
 }
