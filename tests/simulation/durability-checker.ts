@@ -63,7 +63,7 @@ export class DurabilityChecker {
     private readonly log: Pick<MemoryLogDisk, "end" | "hardState">,
     /** Returns the end of the log according to the anchor. `undefined` if the anchor may lag. */
     private readonly anchored: (() => EntryId) | undefined,
-    private readonly heard: {
+    private readonly listeners: {
       /** Called when the member votes for another one. @returns True if that vote must be unsure. */
       readonly voted: (candidate: MemberId, term: Term) => boolean;
       /** Called when the member commits everything up to `entry`. */
@@ -203,7 +203,7 @@ export class DurabilityChecker {
   #applying(entries: readonly Entry[]): void {
     for (const { type, index } of entries) if (type === "configuration") this.#pendingConfigurationIndex = index;
     const { term, index } = entries.at(-1)!;
-    this.heard.committed({ term, index });
+    this.listeners.committed({ term, index });
   }
 
   #writing({ id, write }: Extract<LogWriterMessage, { kind: "write" }>): void {
@@ -239,7 +239,7 @@ export class DurabilityChecker {
   #recordVoterChange({ index, data }: Entry): void {
     if (decodeMembershipEntry(data).change.kind === "remove") this.#removalIndex = index;
     this.#changes.push(index);
-    this.heard.changeWritten();
+    this.listeners.changeWritten();
   }
 
   /** Voters that are two changes behind a candidate's log may elect a second leader. */
@@ -316,7 +316,7 @@ export class DurabilityChecker {
 
   /** Reports a vote to the listeners. It is skipped during a write, because the disk doesn't show the end of the log then. */
   #onVote(candidate: MemberId, term: Term): void {
-    if (this.#outstanding.length === 0 && this.heard.voted(candidate, term)) this.#unsureVoteTerm = term;
+    if (this.#outstanding.length === 0 && this.listeners.voted(candidate, term)) this.#unsureVoteTerm = term;
   }
 
   #onCampaign(term: Term): void {

@@ -24,7 +24,7 @@ interface PendingRequest {
 /** The leader of a term, and the last time when it had certainly heard from a quorum. */
 interface Leadership {
   readonly term: number;
-  readonly heardAt: number;
+  readonly quorumSeenAt: number;
   /** How long the leader has run since then, in the time of its own clock, and when this was last updated. */
   silentMs: number;
   seenAt: number;
@@ -133,14 +133,14 @@ export class QuorumChecker {
     const now = this.dependencies.now();
     const seenAt = clock.now();
     const leadership = this.#leaderships.get(id);
-    const wasReceivedSince = this.#contactedSince(this.#receivedAt, id, leadership?.heardAt ?? now);
+    const wasReceivedSince = this.#contactedSince(this.#receivedAt, id, leadership?.quorumSeenAt ?? now);
     if (leadership?.term !== term || this.dependencies.commits.isQuorum(wasReceivedSince))
-      return void this.#leaderships.set(id, { term, heardAt: now, silentMs: 0, seenAt });
+      return void this.#leaderships.set(id, { term, quorumSeenAt: now, silentMs: 0, seenAt });
     if (!isPaused) leadership.silentMs += seenAt - leadership.seenAt;
     leadership.seenAt = seenAt;
     if (leadership.silentMs > WITHOUT_QUORUM_MS_MAX)
       throw new HistoryViolation(
-        `${name} still leads term ${term}, but has not heard from a quorum since ${leadership.heardAt}`,
+        `${name} still leads term ${term}, but has not heard from a quorum since ${leadership.quorumSeenAt}`,
       );
   }
 

@@ -8,7 +8,7 @@ export {
   type WatchConnectionDependencies,
   type WatchConnectionOptions,
 } from "./calls/watch-connection";
-export { clustersHeard, type ListenOptions } from "./connection/clusters-heard";
+export { discoverClusterNames, type ListenOptions } from "./connection/clusters-heard";
 export { failureNamed } from "./failure";
 export { rangeRequest } from "./kv/requests";
 export { transactionRequest } from "./kv/transaction";

@@ -80,9 +80,9 @@ export class GrpcConnection implements Disposable {
     const probe = new ServerProbe(clock, {
       hasCalls: () => this.#openStreams > 0,
       ping: () => {
-        if (this.isOpen) session.ping((error) => error ?? probe.heard());
+        if (this.isOpen) session.ping((error) => error ?? probe.recordActivity());
         // Node sends no ping after a GOAWAY. A call still has its deadline, but a watch must move to another connection.
-        else if (this.#openCalls === this.#openStreams) probe.heard();
+        else if (this.#openCalls === this.#openStreams) probe.recordActivity();
       },
       giveUp: () => this.#destroy(new Error("the server answers no ping")),
     });
@@ -242,12 +242,12 @@ export class GrpcConnection implements Disposable {
     let status: GrpcStatus | undefined;
     let failure = "";
     const readHeaders = (received: IncomingHttpHeaders): void => {
-      this.#probe.heard();
+      this.#probe.recordActivity();
       status ??= statusIn(received);
     };
     stream.on("response", readHeaders).on("trailers", readHeaders);
     const readData = (chunk: Buffer): void => {
-      this.#probe.heard();
+      this.#probe.recordActivity();
       reader.push(chunk);
       for (let next = reader.next(); next !== undefined; next = reader.next()) {
         if (!(next instanceof Uint8Array)) {

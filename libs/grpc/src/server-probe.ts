@@ -24,7 +24,7 @@ export class ServerProbe {
   }
 
   /** Called for everything that the server sends. */
-  heard(): void {
+  recordActivity(): void {
     this.#idleSeconds = 0;
   }
 

@@ -7,7 +7,7 @@ export { reportForAwaitedVoter } from "./join";
 export {
   advertisedPeerUrls,
   findLeader,
-  hearsPredecessor,
+  seesPredecessor,
   isUnledRestore,
   observeVoters,
 } from "./observations";

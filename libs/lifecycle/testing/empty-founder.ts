@@ -1,11 +1,11 @@
 import type { StartInput, Flags } from "../src/facts";
-import { advised, EMPTY, type Heard } from "./starting-member";
+import { advised, EMPTY, type FakeResponses } from "./starting-member";
 
 export const INITIAL_MEMBERS = [2n, 1n, 3n].map((id) => ({ id, name: `m${id}` }));
 export const EMPTY_RESPONSE = { kind: "empty", directoryId: "e", without: [] };
 
 /** Returns the responses of m2 and m3. */
-export function peerResponses(...responses: (object | undefined)[]): Heard {
+export function peerResponses(...responses: (object | undefined)[]): FakeResponses {
   return { founders: responses.map((response, index) => ({ id: BigInt(index + 2), name: `m${index + 2}`, response })) };
 }
 
@@ -20,6 +20,6 @@ export function begunWith(directory?: string, copy?: object): object {
 }
 
 /** Returns the next step of m1, an empty initial member among three, with what the operator is told. */
-export function initialMemberStep(responses: Heard, flags: Partial<Flags> = {}, overrides: Partial<StartInput> = {}): object {
+export function initialMemberStep(responses: FakeResponses, flags: Partial<Flags> = {}, overrides: Partial<StartInput> = {}): object {
   return advised({ initialMembers: INITIAL_MEMBERS, ...flags }, EMPTY, responses, overrides);
 }

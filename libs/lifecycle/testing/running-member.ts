@@ -25,7 +25,7 @@ export function createReviewInput(overrides: Partial<ReviewInput>, initialMember
     lineage: OWN_LINEAGE,
     memberId: 1n,
     members: [],
-    heard: {},
+    responses: {},
     metMs: LONG_MS,
     writes: { after: 0, isUnused: false, lacks: () => false },
     ...overrides,

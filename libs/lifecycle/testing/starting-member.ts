@@ -5,7 +5,7 @@ import { decide } from "../src/start";
 import type { Step } from "../src/step";
 
 /** Responses to a starting member's queries. Each needs only the fields that the test depends on. */
-export type Heard = Partial<Record<keyof QueryResponses, unknown>>;
+export type FakeResponses = Partial<Record<keyof QueryResponses, unknown>>;
 
 export const FLAGS: Flags = {
   name: "m1",
@@ -148,13 +148,13 @@ export function says(text: RegExp): { readonly text: unknown } {
 export function createStartInput(
   flags: Partial<Flags>,
   directory: Partial<DiskState> = {},
-  responses: Heard = {},
+  responses: FakeResponses = {},
   overrides: Partial<StartInput> = {},
 ): StartInput {
   return {
     flags: { ...FLAGS, ...flags },
     directory: { path: "dir", contents: "member", record: RUN, ...directory },
-    heard: { ...NO_PEER_RESPONDS, ...(responses as Partial<QueryResponses>) },
+    responses: { ...NO_PEER_RESPONDS, ...(responses as Partial<QueryResponses>) },
     network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: [] },
     drawn: { directoryId: "new", memberId: 77n, clusterId: { renamed: 20n, separated: 21n } },
     met: [],

@@ -301,7 +301,7 @@ export class Raft {
     const { timer } = this.#member;
     if (term > this.#member.term) this.#member.enterTerm(term, undefined);
     if (leader === undefined) timer.leaderGone();
-    else timer.leaderHeard();
+    else timer.onLeaderContact();
     this.#become(this.#newFollower(leader));
   }
 

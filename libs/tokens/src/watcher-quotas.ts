@@ -36,7 +36,7 @@ interface Round {
 
 /** The last watcher counts of another gateway or fan-out. */
 interface Peer {
-  readonly heardAt: number;
+  readonly lastSeenAt: number;
   readonly hasLimits: boolean;
   readonly counts: ReadonlyMap<string, { readonly held: number; readonly claimed: number }>;
 }
@@ -114,7 +114,7 @@ export class WatcherQuotas {
 
   #livePeers(): ReadonlyMap<string, Peer> {
     const now = this.dependencies.clock.now();
-    for (const [id, { heardAt: lastSeenAt }] of this.#peers) if (now - lastSeenAt > PEER_TIMEOUT_MS) this.#peers.delete(id);
+    for (const [id, { lastSeenAt }] of this.#peers) if (now - lastSeenAt > PEER_TIMEOUT_MS) this.#peers.delete(id);
     return this.#peers;
   }
 
@@ -174,7 +174,7 @@ export class WatcherQuotas {
       limit: limit ?? 0,
     }));
     const counts = new Map(reportedCounts.map((entry) => [entry.user, entry]));
-    this.#peers.set(id, { heardAt: this.dependencies.clock.now(), hasLimits: hasLimits === true, counts });
+    this.#peers.set(id, { lastSeenAt: this.dependencies.clock.now(), hasLimits: hasLimits === true, counts });
     if (asks) this.#publish({ answersTo: id, answers: asks }, [...counts.keys()]);
     else if ((isNew || this.#timer === undefined) && this.isOn) this.#publish({});
     const round = this.#round;

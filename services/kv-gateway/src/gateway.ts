@@ -185,7 +185,7 @@ export class Gateway {
     this.users = view;
     const liveQuotas = new QuotaView(requestTimeoutMs, clock, users.linearizable);
     this.liveQuotas = liveQuotas;
-    view.onQuotaDigest = (digest) => liveQuotas.heard(digest);
+    view.onQuotaDigest = (digest) => liveQuotas.onDigest(digest);
     const guard = (this.quotaGuard = new QuotaGuard(options.gateway.toString(16), {
       ...dependencies,
       view: liveQuotas,

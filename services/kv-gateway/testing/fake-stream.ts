@@ -9,7 +9,7 @@ export interface FakeStream {
   /** The caller's actions: the keys of its create requests, and `end`, `drained`, `cancel`. */
   readonly events: readonly string[];
   /** Waits until there are `count` events. */
-  heard(count: number): Promise<void>;
+  waitForEvents(count: number): Promise<void>;
 }
 
 /** A watch method without a store, for specs about streams. */
@@ -29,7 +29,7 @@ export class FakeStreams {
     const waitForEvents = async (count: number): Promise<void> => {
       while (events.length < count) await new Promise<void>((resolve) => (wake = resolve));
     };
-    this.#unclaimed.push({ context, sink, events, heard: waitForEvents });
+    this.#unclaimed.push({ context, sink, events, waitForEvents });
     this.#wake?.();
     return {
       receive: (bytes) => {

@@ -271,7 +271,7 @@ export class RaftNode {
       {
         raft,
         status: () => view().raft,
-        heard: (member) => peers.clusterVersionMaxOf(member),
+        reportedVersion: (member) => peers.clusterVersionMaxOf(member),
         membership,
       },
     );
@@ -737,9 +737,9 @@ export class RaftNode {
           const effects = this.#corruption.digest;
           return { ...(effects === undefined ? {} : { effects }), ...this.#applyFailureHandler.integrityReport };
         },
-        heard: (from, incarnation, report) => {
-          this.#corruption.heard(from, incarnation, report);
-          this.#applyFailureHandler.heard(from, report);
+        receiveReport: (from, incarnation, report) => {
+          this.#corruption.receiveReport(from, incarnation, report);
+          this.#applyFailureHandler.receiveReport(from, report);
         },
       },
       stateReplaced: ({ index, revision }) => {

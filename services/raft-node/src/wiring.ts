@@ -297,7 +297,7 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
       expectedVoters: expectedVoters.lacking,
       ...(quarantined.writes.length > 0 && { keptWrites: quarantined.writes }),
     }),
-    backupsReported: (json) => sources.heard(json),
+    backupsReported: (json) => sources.recordAgentReport(json),
     backupMemory: (query) =>
       JSON.stringify({ starts, targets: sources.targetsAfter(query) } satisfies MemberMemory),
     timeline,

@@ -378,7 +378,7 @@ export class Fanout {
       const isDelivered =
         result.kind === "answer" || (result.kind === "no-answer" && result.why === "timeout");
       const hasSubscriber = isDelivered || transport.status !== "connected";
-      this.#mailbox.tell({ kind: "json-heartbeat", stream, isHeard: hasSubscriber });
+      this.#mailbox.tell({ kind: "json-heartbeat", stream, hasSubscriber });
     });
   }
 

@@ -39,7 +39,7 @@ export interface MemberViews {
   /** The members that serve too many other backups. */
   readonly busy: ReadonlySet<MemberId>;
   /** Is called with the status report that an agent sends to the first member. */
-  heard(json: string): void;
+  onStatusReport(json: string): void;
   /** `undefined`: the member doesn't answer. */
   stateOf(member: MemberId): State | undefined;
   /** Is called with each state that a member sends to an agent. */
@@ -66,7 +66,7 @@ export function serveMember(member: MemberId, transport: Transport, views: Membe
   serve(SUBJECTS.node(member, "status"), (state, payload) => {
     const question = decodeNodeQuestion(Uint8Array.from(payload));
     if (question.kind !== "leave-note") return views.memory.respond(payload, statusOf(member, state, views));
-    if (member === views.members[0]) views.heard(question.note.json);
+    if (member === views.members[0]) views.onStatusReport(question.note.json);
     return undefined;
   });
   serve(SUBJECTS.node(member, "maintenance"), ({ life: timeline, last, compactRevision }, payload) => {

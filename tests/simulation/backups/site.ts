@@ -126,7 +126,7 @@ export class Site implements MemberViews, SiteView {
     this.sentStates.set(`${state.last.revision} ${state.index}`, state);
   }
 
-  heard(json: string): void {
+  onStatusReport(json: string): void {
     const status = JSON.parse(json) as AgentStatus;
     this.knownBackups = withReport(this.knownBackups, CLUSTER, status);
     this.reportedBackup = status.last?.id;

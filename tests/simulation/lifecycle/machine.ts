@@ -183,7 +183,7 @@ export class Machine {
       },
       otherRestores: this.lastReview.otherRestores,
       metMs: world.now - (this.#otherBrokersSeenSince ?? world.now),
-      heard: {
+      responses: {
         notices: this.linkedNodes().map(({ notice }) => notice),
         ...(!world.isSeparateNode && {
           greetings: this.greetings([

@@ -8,7 +8,7 @@ export interface ImportingAccount {
   /** For each of its users, the subject token that identifies the user's inboxes. */
   readonly logins: readonly string[];
   /** The key prefixes whose change events the account may subscribe to. Default: all events that are published. */
-  readonly hears?: readonly Uint8Array[] | undefined;
+  readonly eventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
 /** A NATS stream export with its import: messages on `subject` go from one account to another. */
@@ -30,7 +30,7 @@ export interface ClusterAccount {
 export function accountStreams(own: ClusterAccount, other: ImportingAccount): AccountStream[] {
   const subjects = new Subjects(own.cluster);
   const permissions = other.logins.map((user) =>
-    brokerPermissions(own.cluster, { roles: ["client"], user, hears: other.hears }),
+    brokerPermissions(own.cluster, { roles: ["client"], user, eventPrefixes: other.eventPrefixes }),
   );
   const requests = permissions
     .flatMap(({ publish }) => publish)

@@ -90,7 +90,7 @@ export function applicationLogins(
   const applications = [...names].map((name): BrokerLogin => ({
     name,
     roles: ["client"],
-    hears: readEventPrefixes(directory, name)?.map(eventPrefixBytes),
+    eventPrefixes: readEventPrefixes(directory, name)?.map(eventPrefixBytes),
     ...identityIn(
       join(
         directory,

@@ -13,7 +13,7 @@ export interface PlannedLogin {
   /** Member id in hex, for the role `node`; `*` allows any id. */
   readonly member?: string;
   /** The key prefixes whose change events the user may subscribe to. Default: all events that are published. */
-  readonly hears?: readonly Uint8Array[] | undefined;
+  readonly eventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
 export interface BrokerUsers {
@@ -24,7 +24,7 @@ export interface BrokerUsers {
   /** The password with which the NATS proxy logs in connections that have no credentials. Default: the broker itself lets them in. */
   readonly anonymousPassword?: string | undefined;
   /** Like `eventPrefixes` of a login, for connections without credentials. */
-  readonly anonymousHears?: readonly Uint8Array[] | undefined;
+  readonly anonymousEventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
 /** No user may use a subject that begins with this token. */
@@ -43,10 +43,10 @@ export function brokerUsersText({
   logins,
   allowsAnonymous,
   anonymousPassword,
-  anonymousHears: eventPrefixes,
+  anonymousEventPrefixes: eventPrefixes,
 }: BrokerUsers): string {
   const users = formatLogins(cluster, logins);
-  const { publish, subscribe } = brokerPermissions(cluster, { roles: ["client"], user: undefined, hears: eventPrefixes });
+  const { publish, subscribe } = brokerPermissions(cluster, { roles: ["client"], user: undefined, eventPrefixes });
   const guardedInbox = { subject: `${new Subjects(cluster).inbox(ANONYMOUS_USER)}.>`, queue: "any" } as const;
   const anonymous = formatUser(
     "connections without credentials: client",

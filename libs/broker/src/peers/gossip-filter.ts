@@ -14,8 +14,8 @@ export class GossipFilter extends Transform {
   #partialLine: Buffer | undefined;
   #payloadBytesLeft = 0;
 
-  /** @param heardOf Gets the address of a third broker: `HOST:PORT`. */
-  constructor(private readonly heardOf: (address: string) => void) {
+  /** @param onGossip Gets the address of a third broker: `HOST:PORT`. */
+  constructor(private readonly onGossip: (address: string) => void) {
     super();
   }
 
@@ -69,7 +69,7 @@ export class GossipFilter extends Transform {
     this.#remoteServerId ??= server;
     if (server === this.#remoteServerId) return false;
     const [, address] = /^nats-route:\/\/([^/]+)\/$/.exec(String(ip)) ?? [];
-    if (address !== undefined) this.heardOf(address);
+    if (address !== undefined) this.onGossip(address);
     return true;
   }
 }

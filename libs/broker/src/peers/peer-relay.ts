@@ -12,7 +12,7 @@ import type { LoopbackTls } from "./loopback-tls";
 export interface PeerRelayDependencies extends RoutesDependencies {
   readonly loopback: LoopbackTls;
   /** Called with the address of each third broker that another broker gossips about. */
-  readonly heardOf: (address: string) => void;
+  readonly onGossip: (address: string) => void;
 }
 
 /** The timeout for connecting to another member. A broker gives up sooner, and tries again. */
@@ -88,7 +88,7 @@ export class PeerRelay {
 
   /** Passes on everything between this member's broker and another one. When one connection ends, so does the other. */
   #pipeBothWays(localBroker: Socket, remoteBroker: Socket): void {
-    const filter = new GossipFilter(this.dependencies.heardOf);
+    const filter = new GossipFilter(this.dependencies.onGossip);
     localBroker.pipe(remoteBroker).pipe(filter).pipe(localBroker);
     const end = (): void => {
       localBroker.destroy();

@@ -45,7 +45,7 @@ export async function relayedRoutes(
   };
   const scheme = options.listenPeerUrls.some(isEncryptedUrl) ? "https" : "http";
   const onGossip = (address: string): void => connect(`${scheme}://${address}`);
-  const relay = new PeerRelay({ loopback, logger, heardOf: onGossip, revoked });
+  const relay = new PeerRelay({ loopback, logger, onGossip, revoked });
   const tls = peerTlsOf(options);
   // As in etcd, the files don't matter if no URL is encrypted.
   const isEncrypted = [...options.listenPeerUrls, ...advertised, ...others, ...laterPeerUrls]

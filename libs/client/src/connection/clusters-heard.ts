@@ -18,7 +18,7 @@ export function infoSubject(service: string): string {
 }
 
 /** Returns the sorted names of the clusters whose services respond through the broker. A user without permission for service discovery finds none. */
-export async function clustersHeard(
+export async function discoverClusterNames(
   { inboxPrefix, services, listenMs, expected }: ListenOptions,
   {
     transport,

@@ -2,7 +2,7 @@ import { EMPTY_BYTES, type Clock } from "@quorate/base";
 import { parseClusterName, PublicSubjects, SERVICE_NAME } from "@quorate/protocol";
 import { IGNORED_HEADERS } from "@quorate/transport";
 import { invalidArgument, QuorateError } from "../errors";
-import { clustersHeard, infoSubject } from "./clusters-heard";
+import { discoverClusterNames, infoSubject } from "./clusters-heard";
 import { openConnection, type AnyConnectOptions, type Connected } from "./connect";
 
 /** `connect` can't tell which cluster is meant. The code is NOT_FOUND for a wrong name, and INVALID_ARGUMENT for a missing one. */
@@ -158,7 +158,7 @@ class ClusterSearch {
     const options = { inboxPrefix, services, listenMs: LISTEN_MS, expected };
     for (let round = 0; round < rounds && services.length > 0; round += 1) {
       const denials = this.#denied.size;
-      const clusters = await clustersHeard(options, { transport, clock: this.clock });
+      const clusters = await discoverClusterNames(options, { transport, clock: this.clock });
       if (clusters.length > 0 || this.#denied.size > denials) return clusters;
     }
     return [];

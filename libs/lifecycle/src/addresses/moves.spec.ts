@@ -75,16 +75,16 @@ describe("a running member", () => {
   const flags = { ...FLAGS, peerUrls: ["new"], givenPeers: [] };
 
   it.each<[string, Partial<ReviewInput>, boolean]>([
-    ["all members are where the list says", { heard: { notices } }, false],
+    ["all members are where the list says", { responses: { notices } }, false],
     [
       "its flags still name the address",
-      { heard: { notices }, flags: { ...flags, givenPeers: ["http://old"] } },
+      { responses: { notices }, flags: { ...flags, givenPeers: ["http://old"] } },
       true,
     ],
     ["it knows no members yet", { members: [] }, true],
-    ["a member doesn't say where it is", { heard: { notices: [LEADER] } }, true],
-    ["another member is at a listed address", { heard: { notices: [{ ...notices[0]!, sender: 3n }] } }, true],
-    ["another process answers there", { heard: { greetings: [greeting("old")] } }, true],
+    ["a member doesn't say where it is", { responses: { notices: [LEADER] } }, true],
+    ["another member is at a listed address", { responses: { notices: [{ ...notices[0]!, sender: 3n }] } }, true],
+    ["another process answers there", { responses: { greetings: [greeting("old")] } }, true],
     [
       "the list has given the address to another member",
       { members: [...members, { id: 3n, peerUrls: ["http://old"] }] },
@@ -112,8 +112,8 @@ describe("a running member that has moved", () => {
     peerUrls: [url],
     vacated,
   });
-  const moved = (heard: ReviewInput["heard"], more: Partial<ReviewInput> = {}) =>
-    reviewed({ record: activeWith({ vacated: [mine] }), members, heard, ...more });
+  const moved = (heard: ReviewInput["responses"], more: Partial<ReviewInput> = {}) =>
+    reviewed({ record: activeWith({ vacated: [mine] }), members, responses: heard, ...more });
   const changed = (...vacated: Vacated[]) => ({
     changes: [{ kind: "set-addresses", addresses: { vacated } }],
     restarts: false,

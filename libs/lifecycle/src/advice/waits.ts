@@ -19,7 +19,7 @@ export type WaitReason =
       readonly kind: "cluster-silent";
       readonly cluster: string;
       readonly clusterId: bigint;
-      readonly hearsOther: boolean;
+      readonly seesOtherCluster: boolean;
     }
   | { readonly kind: "node-id-unknown"; readonly cluster: string }
   | { readonly kind: "member-id-unknown" }
@@ -42,7 +42,7 @@ export type WaitReason =
 /** Why the leader has not admitted a member yet. */
 export type AdmissionDelay =
   /** `seesOtherLeader` is true if a cluster other than the member's own has a leader. */
-  | (NoLeader & { readonly hearsOtherLeader: boolean })
+  | (NoLeader & { readonly seesOtherLeader: boolean })
   | { readonly kind: "leader-waits"; readonly why: string };
 
 /** What the operator is told about a waiting member. */
@@ -73,7 +73,7 @@ export function describeWait(reason: WaitReason): WaitDescription {
     case "cluster-silent":
       return {
         text: `waiting for the cluster: no member of ${reason.cluster} with the id ${hexId(reason.clusterId)} answers`,
-        remedy: reason.hearsOther ? CHOOSE_CLUSTER : RESTORE_MAJORITY,
+        remedy: reason.seesOtherCluster ? CHOOSE_CLUSTER : RESTORE_MAJORITY,
         isUsual: true,
       };
     case "node-id-unknown":
@@ -130,7 +130,7 @@ export function describeWait(reason: WaitReason): WaitDescription {
       if (delay.kind === "leader-waits") return { text: `healing waits: ${delay.why}${data}` };
       // The member's own cluster may be gone for good, with another one in its place.
       const remedy =
-        delay.kind === "two-leaders" || delay.hearsOtherLeader ? CHOOSE_CLUSTER : RESTORE_MAJORITY;
+        delay.kind === "two-leaders" || delay.seesOtherLeader ? CHOOSE_CLUSTER : RESTORE_MAJORITY;
       return { text: `healing waits: ${noLeaderText(delay)}${data}`, remedy };
     }
   }
@@ -140,7 +140,7 @@ export function noLeaderText(noLeader: NoLeader): string {
   if (noLeader.kind === "two-leaders")
     return `TWO CLUSTERS of this name run, led by ${noLeader.names.join(" and by ")}`;
   const running =
-    noLeader.heard.length === 0 ? "No member with data answers" : `Only ${noLeader.heard.join(", ")} can be heard`;
+    noLeader.reachable.length === 0 ? "No member with data answers" : `Only ${noLeader.reachable.join(", ")} can be heard`;
   return `this member sees no leader. ${running}. Healing needs a majority of the voters without this member, which a cluster of one or two never has. A witness can stand in for that majority, unless this member has served alone`;
 }
 

@@ -9,7 +9,7 @@ import { checkTarget } from "./backup-target";
 
 /** Decides for an initial member with an empty directory. It begins a cluster only if every initial member is empty, and there is no sign of an earlier one. */
 export function bootstrap(input: StartInput): Step {
-  const { flags, directory, heard: responses, drawn: randomIds } = input;
+  const { flags, directory, responses, drawn: randomIds } = input;
   const { record } = directory;
   const { directoryId, agreement } = record;
   const self = flags.givenIds?.memberId ?? flags.initialMembers.find(({ name }) => name === flags.name)!.id;
@@ -48,7 +48,7 @@ export function bootstrap(input: StartInput): Step {
 
 /** Waits for incoming connections before this member reports that it is empty. Members that joined later may have the data that all initial members have lost. The flags don't name them, so only their connection attempts reveal them. A broker dials once a second, and initial members that start together would agree sooner than that. */
 function awaitIncomingConnections(input: StartInput): Step | undefined {
-  const { flags, heard: responses, connectedMs } = input;
+  const { flags, responses, connectedMs } = input;
   if (connectedMs >= flags.callWaitMs || !isAtBootstrapBrokers(input)) return undefined;
   if (responses.notices === undefined) return ask({ about: "notices" });
   return responses.notices.length > 0 ? undefined : wait();

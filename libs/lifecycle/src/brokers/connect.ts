@@ -21,7 +21,7 @@ export function connectAs(input: StartInput, identity: Identity): Step | undefin
 
 /** Connects a member at a new address. It first finds out who answers, because it must not call its original. */
 export function connectAsPossibleClone(input: StartInput, identity: Identity): Step | undefined {
-  if (input.heard.greetings === undefined) return ask(greetingsQuestion(input, identity));
+  if (input.responses.greetings === undefined) return ask(greetingsQuestion(input, identity));
   return connectAs(input, identity);
 }
 
@@ -49,7 +49,7 @@ export function updateOwnBroker({ flags, directory, network }: StartInput, { anc
   return { kind: "connect", network: { ...network, avoided: [...blockedUrls, ...originals] } };
 }
 
-function networkForMember({ flags, directory: { record }, heard: responses }: StartInput, identity: Identity): Network {
+function networkForMember({ flags, directory: { record }, responses }: StartInput, identity: Identity): Network {
   const { cluster, clusterId } = identity;
   const { addresses } = record;
   const brokerCluster = flags.brokersOf(cluster, clusterId);

@@ -14,7 +14,7 @@ import {
   OFFLINE,
   says,
   withAdvice,
-  type Heard,
+  type FakeResponses,
 } from "../../testing/starting-member";
 import type { StartInput, Flags, Network } from "../facts";
 import { NO_RECORD, type MemberRecord } from "../record";
@@ -36,7 +36,7 @@ const connects = (brokerCluster: string, more = {}) => ({
 /** The member is connected nowhere, unless `more` says so. */
 function find(
   flags: Partial<Flags>,
-  heard: Heard = {},
+  heard: FakeResponses = {},
   record: Partial<MemberRecord> = {},
   more: Partial<StartInput> = {},
 ) {
@@ -85,7 +85,7 @@ describe("an empty initial member", () => {
 
   it("changes between two forced clusters only once its own is gone", () => {
     const other = greeting("m2", { brokerCluster: "c~5" });
-    const step = (heard: Heard) => find({}, { greetings: [other], ...heard }, {}, on(FORCED));
+    const step = (heard: FakeResponses) => find({}, { greetings: [other], ...heard }, {}, on(FORCED));
     expect(step({})).toMatchObject(connects("c~5"));
     expect(step({ notices: undefined })).toEqual(queryStep("notices"));
     expect(step({ notices: [LEADER] })).toBeUndefined();

@@ -35,7 +35,7 @@ export function findClusterToRejoin(input: StartInput): Step | undefined {
 }
 
 /** Waits until a member of the cluster shows up on shared brokers. No member listens at the addresses of `--join` then, so the cluster can be found only by its name. */
-function awaitAtSharedBrokers({ flags, heard: { notices }, elapsedMs }: StartInput): Step | undefined {
+function awaitAtSharedBrokers({ flags, responses: { notices }, elapsedMs }: StartInput): Step | undefined {
   if (notices === undefined) return ask({ about: "notices" });
   if (notices.length === 0)
     return elapsedMs < flags.joinWaitMs ? wait() : refuse({ kind: "brokers-unanswered" });
@@ -51,7 +51,7 @@ function awaitAtSharedBrokers({ flags, heard: { notices }, elapsedMs }: StartInp
  * @param rejoinUrls The peer URLs of a recovered cluster that the member must join, or of the predecessor that it goes back to.
  */
 function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefined): Step | undefined {
-  const { flags, directory, heard: responses, network } = input;
+  const { flags, directory, responses, network } = input;
   const urls = [...(rejoinUrls ?? []), ...flags.givenPeers];
   const isRejoining = rejoinUrls !== undefined;
   const isInitialMember = flags.whenEmpty === "found" && !flags.mustJoin && !isRejoining;
@@ -87,7 +87,7 @@ function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefine
 
 /** Connects a joining member. It learns the cluster's name from the first address at which a member responds, or else from a cluster that dials it. */
 function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoining: boolean): Step {
-  const { flags, heard: responses, elapsedMs } = input;
+  const { flags, responses, elapsedMs } = input;
   if (responses.greetings === undefined) return ask({ about: "greetings", urls, purpose: "join" });
   const token = flags.givenCluster;
   // The cluster that was replaced may still run at other addresses. A recovered one has brokers with a name of their own.
@@ -112,7 +112,7 @@ function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoini
 }
 
 /** Waits until a member of `--initial-cluster` reports the name of its cluster. If the members report different names, the one that equals `--initial-cluster-token` wins, or else the most frequent one. */
-function findViaInitialCluster({ flags, heard: responses }: StartInput, urls: readonly string[]): Step {
+function findViaInitialCluster({ flags, responses }: StartInput, urls: readonly string[]): Step {
   if (responses.greetings === undefined) return ask({ about: "greetings", urls, purpose: "find" });
   const servers = greeted(responses.greetings);
   const weight = ({ cluster, brokerCluster }: Greeting): number =>
@@ -125,7 +125,7 @@ function findViaInitialCluster({ flags, heard: responses }: StartInput, urls: re
 
 /** Sends a member that waits to join a recovered cluster back to the predecessor. That happens if the predecessor has outlived the recovered cluster, and no member of the recovered cluster runs any more. */
 function leaveCancelledRecovery(input: StartInput, current: Network, urls: readonly string[]): Step | undefined {
-  const { flags, directory, heard: responses } = input;
+  const { flags, directory, responses } = input;
   const servers = greeted(responses.greetings).filter(({ cluster }) => cluster === current.cluster);
   if (isCancelled(current, input))
     return servers[0] && connectTo(toNetwork(newestFirst(servers)[0]!, urls), current);
@@ -146,11 +146,11 @@ function leaveCancelledRecovery(input: StartInput, current: Network, urls: reado
 
 /** Returns the input without the brokers of a cancelled recovery. Members that wait at those brokers look like a newer cluster, and would keep each other there. */
 function withoutCancelledBrokers(input: StartInput): StartInput {
-  const { heard: responses } = input;
+  const { responses } = input;
   if (cancelledRecovery(input) === undefined) return input;
   const greetings = responses.greetings?.filter((probe) => "problem" in probe || !isCancelled(probe, input));
   const callers = responses.callers?.filter((caller) => !isCancelled(caller, input));
-  return { ...input, heard: { ...responses, ...(greetings && { greetings }), ...(callers && { callers }) } };
+  return { ...input, responses: { ...responses, ...(greetings && { greetings }), ...(callers && { callers }) } };
 }
 
 function isCancelled(brokers: BrokerIdentity, input: StartInput): boolean {

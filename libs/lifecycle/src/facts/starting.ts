@@ -9,7 +9,7 @@ export interface StartInput {
   readonly flags: Flags;
   readonly directory: DiskState;
   /** The responses to the queries of this round. A missing response has not been requested yet. */
-  readonly heard: Partial<QueryResponses>;
+  readonly responses: Partial<QueryResponses>;
   /** The names of all members that this process has seen running, in any round. */
   readonly met: readonly string[];
   /** The brokers that this process is connected to. */

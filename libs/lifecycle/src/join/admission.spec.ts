@@ -16,7 +16,7 @@ import {
   RAFT_NODE,
   says,
   withAdvice,
-  type Heard,
+  type FakeResponses,
 } from "../../testing/starting-member";
 import type { StartInput, Flags } from "../facts";
 import { NO_RECORD, type MemberRecord } from "../record";
@@ -27,11 +27,11 @@ const ANCESTORS = [{ clusterId: 3n }];
 
 describe("a member that asks for admission", () => {
   const joining = emptyWith({ membership: JOINING });
-  const told = (kind: string, askedId = 7n): Heard => ({
+  const told = (kind: string, askedId = 7n): FakeResponses => ({
     notices: [LEADER],
     admission: { kind, why: "no", clusterId: 8n, requestedId: askedId },
   });
-  const step = (heard: Heard, flags = {}) => next(flags, joining, heard);
+  const step = (heard: FakeResponses, flags = {}) => next(flags, joining, heard);
 
   it("asks the leader of the cluster in its flags", () => {
     expect(step({ notices: undefined })).toEqual(queryStep("notices"));
@@ -39,13 +39,13 @@ describe("a member that asks for admission", () => {
       queryStep("admission", { leader: LEADER, request: { id: 7n, requestedRole: "return", clusterId: 8n } }),
     );
     expect(withAdvice(step({ notices: [{ ...LEADER, leader: undefined }] }))).toMatchObject({
-      reason: { kind: "admission", delay: { kind: "no-leader", hearsOtherLeader: false } },
+      reason: { kind: "admission", delay: { kind: "no-leader", seesOtherLeader: false } },
       remedy: { kind: "restore-majority" },
     });
     const other = { ...LEADER, lineage: { clusterId: 9n, ancestors: [] } };
     const notices = [{ ...other, sender: 3n }, other];
     expect(withAdvice(step({ notices }, RAFT_NODE))).toMatchObject({
-      reason: { kind: "admission", delay: { kind: "no-leader", hearsOtherLeader: true } },
+      reason: { kind: "admission", delay: { kind: "no-leader", seesOtherLeader: true } },
       remedy: { kind: "choose-cluster" },
     });
   });

@@ -45,7 +45,7 @@ export function joinUnderNewId(input: StartInput, clusterId = input.flags.givenI
 }
 
 /** Returns the member id that an earlier step has stored in this directory, unless a new one is needed. */
-function findStoredId({ directory: { record }, heard: { admission } }: StartInput): bigint | undefined {
+function findStoredId({ directory: { record }, responses: { admission } }: StartInput): bigint | undefined {
   const { membership, directoryId } = record;
   if (membership.state !== "joining" && membership.state !== "admitted") return undefined;
   // An admitted record without a directory id has lost files. So the member may have voted under this id already.
@@ -79,7 +79,7 @@ export function requestedRoleOf(input: StartInput): RequestedRole {
  * @param dataProblem Why the member gives up the data that it still has, for the log.
  */
 export function requestAdmission(
-  { heard: responses, directory }: StartInput,
+  { responses, directory }: StartInput,
   about: "admission" | "dryRun",
   request: AdmissionRequest,
   dataProblem?: Unfitness,
@@ -94,7 +94,7 @@ export function requestAdmission(
     clusterId === undefined ? undefined : lineageOf(directory.record, clusterId),
   );
   if (leader.kind !== "leader")
-    return delayed({ ...leader, hearsOtherLeader: responses.notices.some(isFromLeader) });
+    return delayed({ ...leader, seesOtherLeader: responses.notices.some(isFromLeader) });
   const admissionVerdict = responses.admission?.requestedId === id ? responses.admission : undefined;
   const verdict = about === "dryRun" ? responses.dryRun : admissionVerdict;
   if (verdict === undefined) return pending(ask({ about, leader: leader.notice, request }));

@@ -7,7 +7,7 @@ import {
   LINEAGE,
   OFFLINE,
   withAdvice,
-  type Heard,
+  type FakeResponses,
 } from "../../testing/starting-member";
 import type { StartInput } from "../facts";
 import type { MemberRecord } from "../record";
@@ -18,7 +18,7 @@ const ANCESTORS = [{ clusterId: 3n }];
 
 describe("a member before its first run", () => {
   const ids = { memberId: 1n, clusterId: 8n, origin: "joined" } as const;
-  const step = (heard: Heard, record: Partial<MemberRecord> = {}, more = {}) =>
+  const step = (heard: FakeResponses, record: Partial<MemberRecord> = {}, more = {}) =>
     firstRun(createStartInput({}, emptyWith(record), heard, more), ids);
   const follower = (mark: number, more = {}) => ({
     ...LEADER,

@@ -104,7 +104,7 @@ describe("an empty initial member that a recovered cluster has called", () => {
       directory: { contents: "empty", record: { ...NO_RECORD, directoryId: "new" } },
       network: { ...brokers, ancestors: [], peers: [] },
       met: [],
-      heard: {
+      responses: {
         ...{ greetings: [], callers: [brokers], notices: [], initialMembers: [initialMembers[0], initialMembers[2]] },
         members: { clusterId: 9n, members: [{ id: 7n, peerUrls: ["http://m1"], clientUrls: [] }] },
       },

@@ -46,7 +46,7 @@ function joinAsRaftNode(
   memberId: bigint,
   { hasLostData, copies }: ClusterHasRun,
 ): Step | undefined {
-  const { notices = [], initialMembers = [] } = input.heard;
+  const { notices = [], initialMembers = [] } = input.responses;
   const hasLeader =
     notices.some(({ leader }) => leader !== undefined) || copies.some(({ copy }) => copy?.hasLeader);
   if (!hasLeader) return undefined;

@@ -111,12 +111,12 @@ describe("an empty member that a person has added", () => {
     it("asks the members of its own cluster for its past", () => {
       expect(next(node, UNUSED, { notices: undefined })).toEqual(queryStep("notices"));
       expect(advised(node, UNUSED)).toMatchObject({
-        reason: { kind: "cluster-silent", hearsOther: false },
+        reason: { kind: "cluster-silent", seesOtherCluster: false },
         remedy: { kind: "restore-majority" },
         isUsual: true,
       });
       expect(advised(node, UNUSED, { notices: [stranger] })).toMatchObject({
-        reason: { kind: "cluster-silent", hearsOther: true },
+        reason: { kind: "cluster-silent", seesOtherCluster: true },
         remedy: { kind: "choose-cluster" },
       });
       expect(next(node, UNUSED, { notices: [stranger, LEADER] })).toEqual(

@@ -33,7 +33,7 @@ function joinByPeerUrls(input: StartInput): Step {
 
 /** Joins a raft-node that knows its ids, after asking its peers whether it has run before. */
 function joinById(input: StartInput, { memberId, clusterId }: Pick<Identity, "memberId" | "clusterId">): Step {
-  const { flags, directory, heard: responses, drawn: randomIds } = input;
+  const { flags, directory, responses, drawn: randomIds } = input;
   const { notices, past: runHistory } = responses;
   const keepId = (): Step => firstRun(input, { memberId, clusterId, origin: "joined" });
   // An interrupted first start resumes, unless the member has since run in another directory, such as the mount point of this one.
@@ -47,7 +47,7 @@ function joinById(input: StartInput, { memberId, clusterId }: Pick<Identity, "me
       kind: "cluster-silent",
       cluster: flags.cluster,
       clusterId,
-      hearsOther: notices.length > 0,
+      seesOtherCluster: notices.length > 0,
     });
   if (runHistory === undefined)
     return ask({ about: "past", self: memberId, peerIds: peers, clusterIdentity: { clusterId } });
@@ -65,7 +65,7 @@ function joinById(input: StartInput, { memberId, clusterId }: Pick<Identity, "me
 
 /** Finds the id of a raft-node without `--member-id` in the member list: as an initial member, or by the peer URL of `member add`. */
 export function findOwnId(input: StartInput, initialMemberId?: bigint): Step {
-  const { flags, heard: responses } = input;
+  const { flags, responses } = input;
   const { notices, reports, past: runHistory } = responses;
   if (notices === undefined) return ask({ about: "notices" });
   if (reports === undefined) return ask({ about: "reports", known: notices.map(({ sender }) => sender) });
@@ -91,7 +91,7 @@ export function findOwnId(input: StartInput, initialMemberId?: bigint): Step {
  * @param formerId The id under which this member has run. `undefined` if the cluster doesn't know it.
  */
 export function healOrRefuse(input: StartInput, formerId: bigint | undefined): Step {
-  const { notices } = input.heard;
+  const { notices } = input.responses;
   if (notices === undefined) return ask({ about: "notices" });
   // A recovered cluster takes its former members back also without `--auto-heal`.
   if (input.flags.autoHeal || isClusterRecovered(input)) return joinUnderNewId(input);
@@ -108,7 +108,7 @@ export function healOrRefuse(input: StartInput, formerId: bigint | undefined): S
  * @returns `undefined` if no majority confirms a list, and the cluster doesn't depend on the voter that `isAwaited` selects.
  */
 export function queryMemberList(
-  { heard: responses }: StartInput,
+  { responses }: StartInput,
   isAwaited: (member: ListedMember) => boolean,
 ): MemberList | Step | undefined {
   if (responses.members === undefined) return ask({ about: "members" });

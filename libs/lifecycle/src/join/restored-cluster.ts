@@ -16,7 +16,7 @@ import { hasOwnUrls, newestOf } from "./listed-member";
  * @returns `undefined` if no restored cluster lists this member, or the leader notices have not been requested yet.
  */
 export function joinRestoredCluster(input: StartInput, ownId: bigint | undefined): Step | undefined {
-  const { flags, heard: responses } = input;
+  const { flags, responses } = input;
   const { notices = [], reports, past: runHistory } = responses;
   // Of two clusters, only one with a leader gets members.
   const { lineage } = notices.find(({ leader }) => leader !== undefined) ?? notices[0] ?? {};

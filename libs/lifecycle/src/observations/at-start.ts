@@ -7,7 +7,7 @@ import { isBinding, sightingsAt, successorsAmong, type Successor } from "./succe
 
 /** Returns the members of clusters that have replaced this member's cluster. The one that decides comes first. */
 export function lookForSuccessors(input: StartInput, identity: Identity): Successor[] | Question {
-  const { flags, directory, heard: responses } = input;
+  const { flags, directory, responses } = input;
   const { record } = directory;
   const own = lineageOf(record, identity.clusterId);
   if (!flags.hasOwnBroker)
@@ -23,7 +23,7 @@ export function greetingsQuestion(input: StartInput, identity: Identity): Questi
 }
 
 /** Whether any listed peer runs in a cluster that names this member's cluster as replaced. */
-export function hasSuccessorAtPeers({ flags, directory, heard: responses }: StartInput, identity: Identity): boolean | Question {
+export function hasSuccessorAtPeers({ flags, directory, responses }: StartInput, identity: Identity): boolean | Question {
   if (!flags.hasOwnBroker) return false;
   if (responses.greetings === undefined) return { about: "greetings", urls: identity.peers, purpose: "check" };
   const own = lineageOf(directory.record, identity.clusterId);
@@ -32,7 +32,7 @@ export function hasSuccessorAtPeers({ flags, directory, heard: responses }: Star
 
 /** Returns the address at which this very member already runs, if this data directory is a clone. Two brokers of one name don't connect, so only a probe finds the original, and only before this process listens itself. */
 export function lookForRunningSelf(input: StartInput, identity: Identity): string | undefined | Question {
-  const { flags, directory, heard: responses, network } = input;
+  const { flags, directory, responses, network } = input;
   if (!flags.hasOwnBroker || network !== undefined) return undefined;
   const ownUrls = [...flags.peerUrls, ...(directory.record.addresses.own ?? [])];
   if (responses.greetings === undefined)
@@ -55,12 +55,12 @@ export function lastListenedUrls({ flags, directory }: StartInput): readonly str
 }
 
 /** Whether `quorate recover` or a failover has made the cluster that this process has found. */
-export function isClusterRecovered({ network, heard: responses }: StartInput): boolean {
+export function isClusterRecovered({ network, responses }: StartInput): boolean {
   const lineages = [network, ...(responses.notices ?? []).map(({ lineage }) => lineage)];
   return lineages.some((lineage) => lineage?.ancestors.length);
 }
 
-export function isClusterFailedOver({ heard: { notices = [] } }: StartInput): boolean {
+export function isClusterFailedOver({ responses: { notices = [] } }: StartInput): boolean {
   return notices.some(({ lineage }) => lineage?.ancestors[0]?.isFailover === true);
 }
 
@@ -76,10 +76,10 @@ export function isAtRenamedBrokers({ network }: StartInput): boolean {
 
 /** Returns the input without what a recovery has made obsolete. On shared brokers, a member sees the replaced cluster beside the new one, and the `--cluster-id` of a raft-node still names the cluster from before all recoveries. */
 export function withoutReplacedClusters(input: StartInput): StartInput {
-  const { flags, directory, heard: responses } = input;
+  const { flags, directory, responses } = input;
   if (flags.hasOwnBroker) return input;
   const notices = responses.notices?.filter(({ lineage }) => !isSuperseded(lineage, input));
-  const current = { ...input, heard: notices === undefined ? responses : { ...responses, notices } };
+  const current = { ...input, responses: notices === undefined ? responses : { ...responses, notices } };
   const successor = findSuccessorOfExplicitId(current);
   if (successor === undefined) return current;
   // If the data belong to a successor, `--force-new-cluster` is a leftover. Obeying it would skip the checks of a normal start, and the member would restart for ever.
@@ -88,7 +88,7 @@ export function withoutReplacedClusters(input: StartInput): StartInput {
   return { ...current, flags: { ...flags, forceNewCluster, givenIds: explicitIds } };
 }
 
-function findSuccessorOfExplicitId({ flags, directory: { record }, heard: responses }: StartInput): Lineage | undefined {
+function findSuccessorOfExplicitId({ flags, directory: { record }, responses }: StartInput): Lineage | undefined {
   const { givenIds: explicitIds, forceNewCluster } = flags;
   if (explicitIds === undefined) return undefined;
   const replacesExplicitId = (lineage: Lineage | undefined): boolean =>
@@ -100,7 +100,7 @@ function findSuccessorOfExplicitId({ flags, directory: { record }, heard: respon
   return replacesExplicitId(record.lineage) || mayHaveDroppedId ? record.lineage : undefined;
 }
 
-function isSuperseded(lineage: Lineage | undefined, { heard: { notices = [] }, directory }: StartInput): boolean {
+function isSuperseded(lineage: Lineage | undefined, { responses: { notices = [] }, directory }: StartInput): boolean {
   const knownLineages = [directory.record.notedSuccessor, ...notices.map((notice) => notice.lineage)];
   // A member that has not met the successor yet doesn't know that its cluster has outlived it. A peer of it may.
   const bestInformed =

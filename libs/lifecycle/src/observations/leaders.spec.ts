@@ -17,9 +17,9 @@ describe("the leader to ask", () => {
   it("is missing among followers, which the reason names", () => {
     const followers = ["m4", "m3"].map((name) => ({ ...LEADER, name, sender: 9n }));
     const [some, none] = [findLeader(followers, undefined), findLeader([], undefined)];
-    expect(some).toEqual({ kind: "no-leader", heard: ["m3", "m4"] });
+    expect(some).toEqual({ kind: "no-leader", reachable: ["m3", "m4"] });
     expect(noLeaderText(some as NoLeader)).toMatch(/Only m3, m4 can be heard/);
-    expect(none).toEqual({ kind: "no-leader", heard: [] });
+    expect(none).toEqual({ kind: "no-leader", reachable: [] });
     expect(noLeaderText(none as NoLeader)).toMatch(/No member with data answers/);
   });
 });

@@ -3,7 +3,7 @@ import type { Notice } from "../facts";
 
 /** Why there is no leader to ask. */
 export type NoLeader =
-  | { readonly kind: "no-leader"; readonly heard: readonly string[] }
+  | { readonly kind: "no-leader"; readonly reachable: readonly string[] }
   | { readonly kind: "two-leaders"; readonly names: readonly [string, string] };
 
 /** Whether a notice may come from a member of this cluster. */
@@ -30,7 +30,7 @@ export function findLeader(
   const ownNotices = notices.filter((notice) => isOfCluster(notice, clusterIdentity));
   const leaders = ownNotices.filter(isFromLeader).sort((a, b) => b.term - a.term);
   const [newest] = leaders;
-  if (newest === undefined) return { kind: "no-leader", heard: ownNotices.map(({ name }) => name).sort() };
+  if (newest === undefined) return { kind: "no-leader", reachable: ownNotices.map(({ name }) => name).sort() };
   const other = leaders.find((leader) => !isOfCluster(leader, newest.lineage));
   return other === undefined
     ? { kind: "leader", notice: newest }

@@ -36,7 +36,7 @@ export function observePeers(input: ReviewInput): Peers {
   };
 }
 
-export function peerNotices({ heard: { notices = [] }, lineage, memberId }: ReviewInput): Notice[] {
+export function peerNotices({ responses: { notices = [] }, lineage, memberId }: ReviewInput): Notice[] {
   return notices.filter((notice) => notice.sender !== memberId && isOfCluster(notice, lineage));
 }
 

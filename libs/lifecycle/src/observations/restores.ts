@@ -26,7 +26,7 @@ export function areRestoredApart(notices: readonly Notice[]): boolean {
 
 /** Returns the last notices of the members that a restore has put into another cluster than this one. */
 export function otherRestores(input: ReviewInput): Notice[] {
-  const { lineage, members, heard: responses } = input;
+  const { lineage, members, responses } = input;
   const { notices = [] } = responses;
   const running = notices.filter(
     (notice) =>

@@ -10,7 +10,7 @@ describe("a forced member", () => {
     [1, ["m2"], true],
   ])("of %i initial members takes %p for a minority: %p", (initialMembers, names, mayBeIdle) => {
     const greetings = names.map((name) => greeting(name));
-    expect(reviewed({ heard: { greetings } }, initialMembers).otherCluster).toMatchObject({ mayBeIdle });
+    expect(reviewed({ responses: { greetings } }, initialMembers).otherCluster).toMatchObject({ mayBeIdle });
   });
 
   it.each([
@@ -20,19 +20,19 @@ describe("a forced member", () => {
     const voters = [1, 2, 3, 4, 5].map((n) => ({ name: `m${n}`, peerUrls: [] }));
     const record = activeWith({ forcedFrom: { clusterId: 7n, voters } });
     const greetings = names.map((name) => greeting(name, { brokerCluster: "c~7" }));
-    expect(reviewed({ record, heard: { greetings } }, 1).otherCluster).toMatchObject({ mayBeIdle });
+    expect(reviewed({ record, responses: { greetings } }, 1).otherCluster).toMatchObject({ mayBeIdle });
   });
 
   it("ignores a cluster with another name", () => {
     const greetings = [greeting("m2", { cluster: "d", brokerCluster: "d" })];
-    expect(reviewed({ heard: { greetings } })).toEqual({ meetsOtherBrokers: false, changes: [] });
+    expect(reviewed({ responses: { greetings } })).toEqual({ meetsOtherBrokers: false, changes: [] });
   });
 });
 
 describe("a running member", () => {
   it("takes a forced cluster that calls for one with a leader, after eight seconds", () => {
     const callers = ["c~9", "c~5"].map((brokerCluster) => ({ cluster: "c", brokerCluster }));
-    expect(reviewed({ heard: { callers }, metMs: 8000 }).rival).toEqual({
+    expect(reviewed({ responses: { callers }, metMs: 8000 }).rival).toEqual({
       url: "the brokers named c~5",
       isSuccessor: false,
       isUnrelated: true,
@@ -42,17 +42,17 @@ describe("a running member", () => {
 
   it("takes a single member of a cluster that it has replaced for one with a leader", () => {
     const lineage = { clusterId: 9n, ancestors: [{ clusterId: 7n }, { clusterId: 4n }] };
-    expect(reviewed({ lineage, heard: { greetings: [greeting("m2")] } }).rival).toMatchObject({
+    expect(reviewed({ lineage, responses: { greetings: [greeting("m2")] } }).rival).toMatchObject({
       isUnrelated: false,
     });
     const other = greeting("m2", { brokerCluster: "c~5" });
-    expect(reviewed({ lineage, heard: { greetings: [other] } }).rival).toMatchObject({ isUnrelated: true });
+    expect(reviewed({ lineage, responses: { greetings: [other] } }).rival).toMatchObject({ isUnrelated: true });
   });
 
   it("stays ready after a restore beside one member of a cluster that was recovered before", () => {
     const greetings = [greeting("m3", { brokerCluster: "c~5", ancestors: [{ clusterId: 4n }] })];
     const met = (restoredIndex?: number) =>
-      reviewed({ lineage: { ...OWN_LINEAGE, restoredIndex }, heard: { greetings } });
+      reviewed({ lineage: { ...OWN_LINEAGE, restoredIndex }, responses: { greetings } });
     expect([met(7).otherCluster?.mayBeIdle, met().otherCluster?.mayBeIdle]).toEqual([true, false]);
   });
 
@@ -60,7 +60,7 @@ describe("a running member", () => {
     const voters = ["m1", "m2", "m3"].map((name) => ({ name, peerUrls: [] }));
     const record = activeWith({ forcedFrom: { clusterId: 7n, voters } });
     const greetings = [greeting("m2", { brokerCluster: "c~5" })];
-    expect(reviewed({ record, heard: { greetings } }).otherCluster).toMatchObject({ mayBeIdle: false });
+    expect(reviewed({ record, responses: { greetings } }).otherCluster).toMatchObject({ mayBeIdle: false });
   });
 
   it("reports a clone that has called, and stays ready", () => {

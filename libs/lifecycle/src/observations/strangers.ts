@@ -17,7 +17,7 @@ export type Stranger =
 
 /** Returns another cluster whose leader notices arrive on this member's brokers. */
 export function strangerOnSameBrokers({
-  heard: { notices = [] },
+  responses: { notices = [] },
   lineage,
 }: ReviewInput): Stranger | undefined {
   const others = notices.filter(
@@ -30,7 +30,7 @@ export function strangerOnSameBrokers({
 
 /** Returns a cluster whose brokers aren't connected to this member's. */
 export function strangerOnOtherBrokers(input: ReviewInput): Stranger | undefined {
-  const { flags, cluster, lineage, record, heard: responses } = input;
+  const { flags, cluster, lineage, record, responses } = input;
   const ownBrokers = flags.brokersOf(cluster, lineage.clusterId);
   const isOther = (brokers: BrokerName): boolean => brokers.cluster === cluster && brokers.brokerCluster !== ownBrokers;
   const greetings = greeted(responses.greetings);

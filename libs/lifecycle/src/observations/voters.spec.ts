@@ -12,7 +12,7 @@ describe("an initial member that has restored the initial backup", () => {
     ["has begun without it for one of another cluster", empty, 1],
   ])("takes an initial member that %s", (_, copy, others) => {
     const initialMembers = [{ id: 2n, name: "m2", response: { kind: "begun", agreement, copy } }] as const;
-    const facts = createReviewInput({ heard: { initialMembers }, record: { ...ACTIVE_RECORD, agreement } });
+    const facts = createReviewInput({ responses: { initialMembers }, record: { ...ACTIVE_RECORD, agreement } });
     expect(observeVoters(facts).inOtherCluster).toHaveLength(others);
   });
 });
@@ -29,7 +29,7 @@ describe("a member without a leader", () => {
   });
   const asked = (...responses: (object | undefined)[]) =>
     responses.map((response, at) => ({ id: 2n, name: `m${9 - at}`, response })) as NonNullable<
-      ReviewInput["heard"]["initialMembers"]
+      ReviewInput["responses"]["initialMembers"]
     >;
 
   it("sorts the other voters by their responses", () => {
@@ -46,7 +46,7 @@ describe("a member without a leader", () => {
       ...[empty, empty, undefined],
     );
     const facts = {
-      heard: { initialMembers },
+      responses: { initialMembers },
       lineage: OWN_LINEAGE,
       record: { ...ACTIVE_RECORD, agreement: agreed(9n, "a") },
     };
@@ -55,7 +55,7 @@ describe("a member without a leader", () => {
       ...{ copies: named("m9", "m8", "m7"), inOtherCluster: named("m6", "m5") },
       ...{ empty: ["m3", "m4"], silent: ["m2"] },
     });
-    const joined = { ...facts, heard: { initialMembers: initialMembers.slice(0, 4) }, record: ACTIVE_RECORD };
+    const joined = { ...facts, responses: { initialMembers: initialMembers.slice(0, 4) }, record: ACTIVE_RECORD };
     expect(observeVoters(createReviewInput(joined)).inOtherCluster).toEqual([]);
   });
 });

@@ -13,7 +13,7 @@ export interface Voters {
 }
 
 export function observeVoters(input: ReviewInput): Voters {
-  const { initialMembers = [] } = input.heard;
+  const { initialMembers = [] } = input.responses;
   const started = initialMembers.flatMap(({ id, name, response }) =>
     response?.kind === "begun"
       ? [{ name, copy: response.copy, isOther: isOfOtherCluster(id, response, input) }]

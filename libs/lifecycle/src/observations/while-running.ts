@@ -15,7 +15,7 @@ export interface Observations {
   /** A successor that this cluster need not react to, because it was restored on purpose. */
   readonly ignoredSuccessor: Successor | undefined;
   /** What other clusters report about this one. */
-  readonly reports: readonly HeardReport[];
+  readonly reports: readonly ReceivedSideReport[];
   readonly onSameBrokers: Stranger | undefined;
   readonly onOtherBrokers: Stranger | undefined;
   /** An unrelated cluster that a peer has detected. The other side of a split brain doesn't count, although a peer that hasn't received its report yet takes it for unrelated. */
@@ -27,7 +27,7 @@ export interface Observations {
 }
 
 /** A report that another cluster has sent about this one, with what is known about its sender. */
-export interface HeardReport extends SideReport {
+export interface ReceivedSideReport extends SideReport {
   /** The peer URLs at which the sender's cluster answers. */
   readonly urls: readonly string[];
   /** A peer URL or the name of one of its members, if any is known. */
@@ -39,7 +39,7 @@ export interface HeardReport extends SideReport {
 }
 
 export function observe(input: ReviewInput): Observations {
-  const { flags, cluster, record, lineage, heard: responses } = input;
+  const { flags, cluster, record, lineage, responses } = input;
   const greetings = greeted(responses.greetings);
   const peers = observePeers(input);
   const successors = successorsAmong(visibleMembers(input), lineage);
@@ -62,7 +62,7 @@ export function observe(input: ReviewInput): Observations {
 }
 
 /** Whether a member of the cluster that this one has replaced is running, and may have kept serving. */
-export function hearsPredecessor({ flags, cluster, lineage, heard: responses }: ReviewInput): boolean {
+export function seesPredecessor({ flags, cluster, lineage, responses }: ReviewInput): boolean {
   const [source] = lineage.ancestors;
   if (source === undefined) return false;
   const { greetings, notices = [] } = responses;
@@ -71,13 +71,13 @@ export function hearsPredecessor({ flags, cluster, lineage, heard: responses }: 
     : notices.some((notice) => notice.leader !== undefined && notice.lineage?.clusterId === source.clusterId);
 }
 
-function visibleMembers({ flags, record, heard: { greetings, notices = [] } }: ReviewInput): Sighting[] {
+function visibleMembers({ flags, record, responses: { greetings, notices = [] } }: ReviewInput): Sighting[] {
   return flags.hasOwnBroker
     ? sightingsAt(withoutOriginals(greeted(greetings), record.addresses))
     : notices.flatMap(({ name, lineage }) => (lineage ? { lineage, where: name } : []));
 }
 
-function collectSideReports({ flags, cluster, lineage, heard: responses }: ReviewInput): HeardReport[] {
+function collectSideReports({ flags, cluster, lineage, responses }: ReviewInput): ReceivedSideReport[] {
   const { sideReports = [], notices = [], greetings } = responses;
   return [...sideReports, ...notices.flatMap(({ sideReport }) => sideReport ?? [])]
     .filter(({ about }) => about === lineage.clusterId)

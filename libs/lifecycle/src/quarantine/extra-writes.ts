@@ -13,7 +13,7 @@ export function extraWritesIn(data: QueryResponses["ownData"], fromRevision?: nu
  * Compares retired data with the cluster that would admit their member, and records the writes that this cluster may lack. With three
  * clusters, the member may have been retired for one of them and be admitted by another.
  */
-export function recordExtraWrites({ directory: { record }, heard: responses }: StartInput, retirement: Retired): Step | undefined {
+export function recordExtraWrites({ directory: { record }, responses }: StartInput, retirement: Retired): Step | undefined {
   const leader = findLeader(responses.notices ?? [], undefined);
   const admittingLineage = leader.kind === "leader" ? leader.notice.lineage : undefined;
   const own = lineageOf(record, retirement.clusterId);

@@ -30,7 +30,7 @@ describe("a member that must not vote with its data", () => {
   it.each([rolledBack, { corruption: CORRUPTION }])("heals only once a leader would admit it", (directory) => {
     expect(advised({ autoHeal: true }, directory)).toMatchObject({
       kind: "wait",
-      reason: { kind: "admission", delay: { kind: "no-leader", hearsOtherLeader: false } },
+      reason: { kind: "admission", delay: { kind: "no-leader", seesOtherLeader: false } },
       remedy: { kind: "restore-majority" },
     });
     expect(next({ autoHeal: true }, directory, GRANTED)).toMatchObject({ kind: "quarantine", part: "data" });
@@ -40,7 +40,7 @@ describe("a member that must not vote with its data", () => {
     const notices = [{ ...LEADER, lineage: { ...LINEAGE, mark: 6 } }];
     expect(advised({ autoHeal: true }, rolledBack, { ...GRANTED, notices })).toMatchObject({
       kind: "wait",
-      reason: { kind: "admission", delay: { kind: "no-leader", hearsOtherLeader: true } },
+      reason: { kind: "admission", delay: { kind: "no-leader", seesOtherLeader: true } },
       remedy: { kind: "choose-cluster" },
     });
   });

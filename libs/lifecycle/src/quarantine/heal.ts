@@ -15,7 +15,7 @@ const DISK_SPACE_RETRY_MS = 2000;
  * @returns `undefined` if the data are safe to vote with.
  */
 export function healUnfitData(input: StartInput, identity: Identity): Step | undefined {
-  const { flags, directory, heard: responses } = input;
+  const { flags, directory, responses } = input;
   const { corruption } = directory;
   const retirement = retirementIn(directory.record, identity.clusterId);
   const dataProblem = findDataProblem(input, retirement);
@@ -39,7 +39,7 @@ export function healUnfitData(input: StartInput, identity: Identity): Step | und
 
 /** Quarantines the log once the leader would admit its member under a new id. Until then it stays in place, because a cluster without a majority may still need it. */
 function quarantineLog(input: StartInput, identity: Identity, dataProblem: Unfitness): Step {
-  const { flags, directory, heard: responses, drawn: randomIds, network } = input;
+  const { flags, directory, responses, drawn: randomIds, network } = input;
   const { corruption, record } = directory;
   const retiredId = dataProblem.kind === "retired" ? identity.memberId : undefined;
   const request = {
@@ -61,7 +61,7 @@ function quarantineLog(input: StartInput, identity: Identity, dataProblem: Unfit
 }
 
 /** Reads how far retired data reach, and records any committed writes in them that the leader lacks. */
-function recordDivergedWrites({ directory: { record }, heard: responses }: StartInput, retirement: Retired): Step | undefined {
+function recordDivergedWrites({ directory: { record }, responses }: StartInput, retirement: Retired): Step | undefined {
   const { ownData, dryRun } = responses;
   const isDiverged = retirement.state === "diverged";
   if (ownData === undefined)

@@ -9,7 +9,7 @@ import {
   says,
   successor,
   withAdvice,
-  type Heard,
+  type FakeResponses,
 } from "../../testing/starting-member";
 
 describe("a member of a replaced cluster", () => {
@@ -40,7 +40,7 @@ describe("a member of a replaced cluster", () => {
         agreement: { clusterId: 8n, directories: new Map() },
       },
     };
-    const step = (heard: Heard, more = {}) => next({}, directory, { notices: [LEADER], ...heard }, more);
+    const step = (heard: FakeResponses, more = {}) => next({}, directory, { notices: [LEADER], ...heard }, more);
     expect(step({ greetings: [successor(5)] }, OFFLINE)).toHaveProperty("network.brokerCluster", "c~9");
     expect(step({})).toMatchObject(queryStep("dryRun", { request: { id: 77n, requestedRole: "voter" } }));
     expect(step({ dryRun: { kind: "expired", why: "" } }).kind).toBe("refuse");

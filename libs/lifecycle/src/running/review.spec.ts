@@ -17,7 +17,7 @@ describe("a forced member", () => {
   it("believes a peer that meets a cluster with a leader, and doesn't repeat it", () => {
     const rival = { url: "http://m3", isSuccessor: false };
     const notices = [{ sender: 2n, name: "m2", term: 1, leader: 1n, lineage: OWN_LINEAGE, rival }];
-    expect(reviewed({ heard: { notices } })).toEqual({
+    expect(reviewed({ responses: { notices } })).toEqual({
       otherCluster: rival,
       meetsOtherBrokers: false,
       changes: [],
@@ -25,7 +25,7 @@ describe("a forced member", () => {
   });
 
   it("leaves the others time to give way before it reports them", () => {
-    const found = reviewed({ heard: { greetings: [greeting("m2")] }, metMs: 0 });
+    const found = reviewed({ responses: { greetings: [greeting("m2")] }, metMs: 0 });
     expect(found).toEqual({ meetsOtherBrokers: true, changes: [] });
   });
 });
@@ -37,7 +37,7 @@ describe("a running member", () => {
 
   it("reports another cluster on its brokers at once, and as a rival only if that has a leader", () => {
     const other = { isSuccessor: false, isUnrelated: true };
-    const met = (...notices: Notice[]) => reviewed({ heard: { notices }, metMs: 0 });
+    const met = (...notices: Notice[]) => reviewed({ responses: { notices }, metMs: 0 });
     expect(met(stranger("m4"))).toMatchObject({
       otherCluster: { ...other, url: "m4", mayBeIdle: true },
       rival: undefined,
@@ -48,9 +48,9 @@ describe("a running member", () => {
   it("believes neither its own notice nor that of another cluster about a rival", () => {
     const rival = { url: "http://m3", isSuccessor: false };
     const notices = [noticeOfM2({}), noticeOfM2({ sender: 1n, rival }), { ...stranger("m4"), rival }];
-    expect(reviewed({ heard: { notices } }).otherCluster).toHaveProperty("url", "m4");
+    expect(reviewed({ responses: { notices } }).otherCluster).toHaveProperty("url", "m4");
     const told = [...notices, noticeOfM2({ rival })];
-    expect(reviewed({ heard: { notices: told } }).otherCluster).toEqual(rival);
+    expect(reviewed({ responses: { notices: told } }).otherCluster).toEqual(rival);
   });
 
   it("forgets a former peer that is a member again", () => {
@@ -70,7 +70,7 @@ describe("a member without a leader", () => {
     const begun = { kind: "begun", agreement: undefined, copy } as const;
     const after = (...responses: (InitialMemberResponse | undefined)[]) => {
       const initialMembers = responses.map((response, at) => ({ id: 2n, name: `m${9 - at}`, response }));
-      return reviewed({ heard: { initialMembers } }, 3, false);
+      return reviewed({ responses: { initialMembers } }, 3, false);
     };
     expect(effectsOf(after(begun, undefined))).toEqual(NO_EFFECT);
     expect(withAdvice(after(begun, begun).refusal)).toMatchObject({
@@ -97,7 +97,7 @@ describe("a member without a leader", () => {
           lineage: AFTER_FAILOVER,
           own,
           writes,
-          heard: { initialMembers },
+          responses: { initialMembers },
         }),
       ),
     ).toEqual(NO_EFFECT);

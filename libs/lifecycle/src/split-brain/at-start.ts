@@ -33,7 +33,7 @@ export function meetSuccessorAtStart(input: StartInput, identity: Identity): Ste
   if (hasJudged(record, own, successor))
     return record.notedSuccessor === undefined ? undefined : write({ ...record, notedSuccessor: undefined });
 
-  const { ownData } = input.heard;
+  const { ownData } = input.responses;
   const { fork } = successor;
   const isReadForFork = ownData === "unreadable" || ownData?.fork?.index === fork?.index;
   if (ownData === undefined || !isReadForFork) return ask({ about: "ownData", fromIndex: undefined, fork });
@@ -62,7 +62,7 @@ export function meetSuccessorAtStart(input: StartInput, identity: Identity): Ste
 
 /** Finishes the verdict "cancel": the member goes back to the predecessor, unless its log has a client's write after all. */
 export function checkCancellation(
-  { directory: { record }, heard: responses }: StartInput,
+  { directory: { record }, responses }: StartInput,
   { clusterId }: Identity,
 ): Step | undefined {
   const { cancellation } = record;

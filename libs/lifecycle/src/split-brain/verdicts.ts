@@ -20,7 +20,7 @@
  */
 import { compareLogEnds, hasOutlived, passesFork, type Lineage } from "@quorate/lineage";
 import type { OwnData } from "../facts";
-import type { HeardReport, Successor } from "../observations";
+import type { ReceivedSideReport, Successor } from "../observations";
 import { fencedBy, type MemberRecord, type RecordChange } from "../record";
 
 export type PredecessorVerdict =
@@ -69,7 +69,7 @@ export function outliveOrFence(
  *
  * @param isUnused True if neither this member nor any peer knows of a client write.
  */
-export function judgeSuccessor(predecessor: HeardReport, isUnused: boolean): SuccessorVerdict {
+export function judgeSuccessor(predecessor: ReceivedSideReport, isUnused: boolean): SuccessorVerdict {
   const canGoBack = predecessor.state === "outlived" && predecessor.canBeJoined;
   return isUnused && canGoBack ? "cancel" : "serve-in-split-brain";
 }

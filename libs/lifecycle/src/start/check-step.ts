@@ -6,7 +6,7 @@ import { identityOf } from "./identity";
 
 /** Asserts the rules that every step obeys, whichever branch of `decide` has chosen it. Breaking one could lose an acknowledged write. */
 export function checkStep(input: StartInput, step: Step): void {
-  const { directory, heard: responses } = input;
+  const { directory, responses } = input;
   const { contents, record } = directory;
   if (step.kind === "run") checkRun(directory, step);
   if ((step.kind === "write" || step.kind === "refuse") && step.record !== undefined) {

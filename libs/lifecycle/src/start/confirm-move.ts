@@ -20,7 +20,7 @@ import { ask, refuse, wait, write, type Step } from "../step";
  */
 export function confirmMove(input: StartInput, identity: Identity): Step | undefined {
   if (!needsConfirmation(input, identity)) return undefined;
-  const { flags, directory, heard: responses, network } = input;
+  const { flags, directory, responses, network } = input;
   const from = leftUrls(input, identity);
   const isListed = ({ peerUrls }: { readonly peerUrls: readonly string[] }): boolean =>
     haveCommonAddress(peerUrls, flags.peerUrls);

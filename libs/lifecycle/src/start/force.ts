@@ -64,7 +64,7 @@ function forceToExplicitId({ directory, drawn: randomIds }: StartInput, identity
 
 /** Stores a random id for the forced cluster. The former cluster doesn't become an ancestor: nobody has told its members to yield, so they may keep running. */
 function storeNewClusterId(
-  { flags, directory: { record }, heard: { voters }, drawn: randomIds }: StartInput,
+  { flags, directory: { record }, responses: { voters }, drawn: randomIds }: StartInput,
   identity: Identity,
 ): Step {
   const token = flags.givenCluster;

@@ -10,7 +10,7 @@ import {
   RUN,
   says,
   usedWith,
-  type Heard,
+  type FakeResponses,
 } from "../../testing/starting-member";
 
 it("a raft-node takes its ids from its flags, unless healing has granted another", () => {
@@ -67,7 +67,7 @@ describe("a raft-node with data, and no ids in its flags", () => {
   it.each([undefined, { ...CORRUPTION, part: "state" as const }])(
     "refuses the sound log of another cluster",
     (corruption) => {
-      const step = (heard: Heard) =>
+      const step = (heard: FakeResponses) =>
         advised({ ...NODE_WITHOUT_IDS, cluster: "d" }, { anchor: IDENTITY, corruption }, heard);
       expect(step({})).toMatchObject(queryStep("log"));
       expect(step({ log: IDENTITY })).toMatchObject({

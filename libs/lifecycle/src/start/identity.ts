@@ -18,7 +18,7 @@ export function identityOf({ flags, directory: { record } }: StartInput): Identi
  */
 export function adoptIdsOfData(input: StartInput): Step | undefined {
   const { flags, directory } = input;
-  const { log } = input.heard;
+  const { log } = input.responses;
   const { anchor, record, contents, corruption } = directory;
   const anchorIds = anchor && { ...anchor, cluster: flags.cluster };
   if (!flags.isSeparateNode || flags.givenIds !== undefined || isInRecord(anchorIds, input)) return undefined;

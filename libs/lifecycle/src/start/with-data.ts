@@ -86,7 +86,7 @@ function confirmMembership(input: StartInput, identity: Identity): Step | undefi
     case "pending": {
       // The source may be lost for good. Only a running member shows its data to the next recovery, and meets that one's cluster. So
       // without a leader the member runs after a while, and `review` restarts it once there is one.
-      const hasLeader = findLeader(input.heard.notices ?? [], lineageOf(record, clusterId)).kind === "leader";
+      const hasLeader = findLeader(input.responses.notices ?? [], lineageOf(record, clusterId)).kind === "leader";
       const givesUp = outcome.step.kind === "wait" && !hasLeader && input.elapsedMs >= SOURCE_WAIT_MS;
       return givesUp ? undefined : outcome.step;
     }

@@ -12,7 +12,7 @@ describe("the election timer of a restarted member", () => {
     let ticks = 0;
     for (; timer.sticky; ticks += 1) timer.tick();
     expect(ticks).toBe(refusingTicks);
-    timer.leaderHeard();
+    timer.onLeaderContact();
     expect(timer.sticky).toBe(true);
   });
 });

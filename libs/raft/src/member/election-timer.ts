@@ -42,7 +42,7 @@ export class ElectionTimer {
   }
 
   /** A message from the current leader arrived. */
-  leaderHeard(): void {
+  onLeaderContact(): void {
     this.#elapsed = 0;
     this.#hasLeaderContact = true;
     this.#ticksSinceLeaderContact = 0;

@@ -193,7 +193,7 @@ export class FollowerRole implements RoleBehaviour {
       leader: this.#leader,
       from,
     });
-    this.#member.timer.leaderHeard();
+    this.#member.timer.onLeaderContact();
   }
 
   #onReadIndexResponse(id: number, index: LogIndex | undefined): void {

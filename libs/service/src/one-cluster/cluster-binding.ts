@@ -77,7 +77,7 @@ export class ClusterBinding implements ClusterScope {
     return this.#fault;
   }
 
-  heardLeader(): void {
+  onLeaderSeen(): void {
     this.#hasHadLeader = true;
   }
 

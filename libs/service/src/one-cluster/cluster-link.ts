@@ -20,7 +20,7 @@ export interface ClusterScope {
   /** True until the cluster is chosen. The service then reaches no member and no watch stream. */
   readonly isChoosing?: boolean | undefined;
   /** Called when the service receives a notice that its cluster has a leader. It may send writes from then on. */
-  heardLeader?(): void;
+  onLeaderSeen?(): void;
 }
 
 /** The header with the sender's cluster: `<cluster id>[ <mark>]`, in hexadecimal. A sender that knows no cluster yet sends none. */
@@ -86,7 +86,7 @@ class ClusterLink extends LinkLayer implements BrokerLink {
       // An empty message asks for notices, and names no cluster.
       if (lineage === undefined) return receive(message);
       if (this.scope.isChoosing === true || !this.#accepts(lineage)) return;
-      if (leader !== undefined) this.scope.heardLeader?.();
+      if (leader !== undefined) this.scope.onLeaderSeen?.();
       receive(message);
     });
   }

@@ -87,7 +87,7 @@ describe("DirectLink", () => {
   });
 
   it("drops a response on a connection that carries no requests to the answerer", () => {
-    jest.spyOn(DirectSession.prototype, "isHeardOn").mockReturnValue(true);
+    jest.spyOn(DirectSession.prototype, "peerAccepts").mockReturnValue(true);
     expect(new TestProcess().askBack()).toEqual(["no-answer"]);
   });
 

@@ -169,7 +169,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   #sessionFor(subject: string, route: Way | undefined): DirectSession | undefined {
     if (route !== undefined) return route.session;
     const owner = this.#sessionOfInboxOwner(inboxOf(subject));
-    return owner?.isHeardOn(subject) === true ? owner : undefined;
+    return owner?.peerAccepts(subject) === true ? owner : undefined;
   }
 
   /** Probes the path through the brokers if that is due. Returns the session, unless that path is broken. Then it ends the session. */

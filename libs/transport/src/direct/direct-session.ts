@@ -87,7 +87,7 @@ export class DirectSession {
   }
 
   /** True if the other side accepts a message to this subject of its inbox. It may drop responses on a connection over which it sends no requests. */
-  isHeardOn(privateSubject: string): boolean {
+  peerAccepts(privateSubject: string): boolean {
     return this.#granted.size > 0 || !privateSubject.startsWith(`${this.peer}.r.`);
   }
 

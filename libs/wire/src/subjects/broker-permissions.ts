@@ -27,7 +27,7 @@ export interface BrokerUser {
    */
   readonly member?: string;
   /** For applications only: the key prefixes whose change events the user may subscribe to. Default: all events that are published. */
-  readonly hears?: readonly Uint8Array[] | undefined;
+  readonly eventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
 /** The subjects (with wildcards) that a user may publish and subscribe to. All others are denied. */
@@ -238,7 +238,7 @@ export function brokerPermissions(cluster: ClusterName, brokerUser: BrokerUser):
     api: `quorate.${cluster}`,
     self: brokerUser.member ?? "*",
     user: brokerUser.user,
-    events: brokerUser.hears?.map((prefix) => eventsBelow(subjects, prefix)!) ?? [subjects.anyEvent],
+    events: brokerUser.eventPrefixes?.map((prefix) => eventsBelow(subjects, prefix)!) ?? [subjects.anyEvent],
   };
   const granted = [...Object.values(GRANTS).flatMap((grants) => grants(context)), ...DISCOVERY].filter(
     ({ roles }) => roles.some((role) => brokerUser.roles.includes(role)),

@@ -57,7 +57,7 @@ export class HomeSearch implements Disposable {
 
   #poll(): void {
     const { directory, queries, tracker } = this.routing;
-    const { heardOf: knownMembers } = directory;
+    const { knownMembers } = directory;
     this.#roundRobin += 1;
     const target = tracker.leader?.member ?? knownMembers[this.#roundRobin % knownMembers.length];
     if (target === undefined) return;

@@ -60,7 +60,7 @@ export class MemberDirectory {
   }
 
   /** The listed members and all that have sent a notice, because the list may come from a member that lags. */
-  get heardOf(): readonly MemberId[] {
+  get knownMembers(): readonly MemberId[] {
     return [...new Set([...this.all, ...this.#noticeSenders()])];
   }
 
@@ -73,7 +73,7 @@ export class MemberDirectory {
     const hasList = this.#voters.length > 0;
     // Ask another node each time, so that one with an old view can't keep the list old. Include nodes that aren't in the list,
     // since all of its members may have been replaced.
-    const candidates = this.heardOf;
+    const candidates = this.knownMembers;
     const target = candidates[this.#roundRobin % Math.max(1, candidates.length)] ?? this.homeMember;
     this.#roundRobin += 1;
     this.#timer = onBeat(this.clock, hasList ? REFRESH_MS : INITIAL_REFRESH_MS, () => this.#refresh());

@@ -187,7 +187,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
       .filter((name) => name.brokerCluster !== this.network?.brokerCluster);
   }
 
-  async hearBrokers(
+  async probeBrokers(
     peerUrls: readonly string[],
     connected: readonly string[] = [],
   ): Promise<Pick<QueryResponses, "greetings" | "callers" | "sideReports">> {

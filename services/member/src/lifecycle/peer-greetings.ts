@@ -25,7 +25,7 @@ const PEER_URL_HINT = "Give a member's peer URL, which usually has port 2380";
 
 /** Probes the brokers at peer URLs for their server info (NATS INFO). Only real peers count: their certificates are checked as for any connection between members. */
 export class PeerGreetings {
-  #last: { readonly urls: string; heard: ProbeResults; refreshAt: number } | undefined;
+  #last: { readonly urls: string; results: ProbeResults; refreshAt: number } | undefined;
   /** The server info of connected members, each with the IP addresses that its URL had at that time. */
   #reusable: readonly { readonly greeting: Greeting; readonly addresses: string; readonly until: number }[] =
     [];
@@ -99,17 +99,17 @@ export class PeerGreetings {
     const nextAt = (): number => this.clock.now() + REFRESH_MS;
     if (last?.urls !== urls.join()) {
       const results = await this.of(urls, "check");
-      this.#last = { urls: urls.join(), heard: results, refreshAt: nextAt() };
+      this.#last = { urls: urls.join(), results, refreshAt: nextAt() };
       return results;
     }
     if (this.clock.now() >= last.refreshAt) {
       last.refreshAt = Infinity;
       void this.of(urls, "check")
-        .then((results) => (last.heard = results))
+        .then((results) => (last.results = results))
         .catch(() => undefined) // a certificate may be unreadable while it is replaced
         .finally(() => (last.refreshAt = nextAt()));
     }
-    return last.heard;
+    return last.results;
   }
 }
 

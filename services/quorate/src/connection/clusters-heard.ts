@@ -1,5 +1,5 @@
 import { systemClock } from "@quorate/base";
-import { clustersHeard as listenForClusters } from "@quorate/client/internal";
+import { discoverClusterNames as listenForClusters } from "@quorate/client/internal";
 import { parseClusterName, SERVICE_NAME } from "@quorate/protocol";
 import { brokerAccess, NatsTransport } from "@quorate/transport-nats";
 import { brokerUserOptions } from "@quorate/wire";
@@ -12,7 +12,7 @@ const LISTEN_MS = 500;
  *
  * @param expected Stops listening as soon as this cluster has responded.
  */
-export async function clustersHeard(
+export async function findRespondingClusters(
   { servers, cluster, flags }: Pick<ClusterAddress, "servers" | "cluster" | "flags">,
   expected?: string,
 ): Promise<string[]> {

@@ -3,7 +3,7 @@ import { fetchBrokerInfo, type BrokerTlsSettings } from "@quorate/transport-nats
 import { CommandError, usageError } from "../terminal/command-error";
 import { commandName } from "../terminal/command-name";
 import { brokerNameOf, localNatsUrl, NATS_PORTS } from "@quorate/member";
-import { clustersHeard } from "./clusters-heard";
+import { findRespondingClusters } from "./clusters-heard";
 import type { ConnectionFlags } from "./cluster-address";
 import { CLUSTER_DEFAULT } from "./cluster-file";
 import { installedMember } from "./installation";
@@ -84,7 +84,7 @@ async function identifyCluster(brokers: readonly BrokerProbe[], flags: Connectio
   if (brokers.some(({ name }) => name === CLUSTER_DEFAULT)) return CLUSTER_DEFAULT;
   const confirmed = await Promise.all(
     [...urlByName].map(([cluster, servers]) =>
-      clustersHeard({ servers, cluster, flags }, cluster).catch((): string[] => []),
+      findRespondingClusters({ servers, cluster, flags }, cluster).catch((): string[] => []),
     ),
   );
   const clusters = [...new Set(confirmed.flat())].sort();

@@ -1,7 +1,7 @@
 import { hideCredentials, messageOf } from "@quorate/base";
 import { AccessError, type QuorateClient } from "@quorate/client";
 import { leaderlessAdvice } from "./cluster-advice";
-import { clustersHeard } from "./clusters-heard";
+import { findRespondingClusters } from "./clusters-heard";
 import type { ConnectionFlags } from "./cluster-address";
 import { clusterAddressOf, endpointFlagsOf } from "./cluster-resolver";
 import { withClient } from "./connection";
@@ -40,7 +40,7 @@ export async function diagnoseTimeout(connectionFlags: ConnectionFlags): Promise
       ? `A gateway runs at ${hideCredentials(endpoints)}, but ${NO_MEMBER}`
       : `Nothing answers at ${hideCredentials(endpoints)}. The member may be stopped or hang, or this machine may not reach it.`;
   const address = await clusterAddressOf(flags);
-  const clusters = await clustersHeard(address).catch((): string[] => []);
+  const clusters = await findRespondingClusters(address).catch((): string[] => []);
   const { cluster, servers } = address;
   const shownServers = hideCredentials(servers);
   if (clusters.includes(cluster))

@@ -71,7 +71,7 @@ describe("ReaderFallback", () => {
     ask(2);
     time.advance(10 * APPLIER_SILENCE_MS);
     expect(lateIds()).toEqual([2]);
-    reads.heard(appliedReport(true));
+    reads.onApplierReport(appliedReport(true));
     time.advance(APPLIER_SILENCE_MS);
     expect(lateIds()).toEqual([2, 1]);
   });
@@ -81,13 +81,13 @@ describe("ReaderFallback", () => {
     apply();
     ask(1);
     time.advance(1);
-    reads.heard(responseTo(1));
+    reads.onApplierReport(responseTo(1));
     ask(2);
     time.advance(APPLIER_SILENCE_MS);
     ask(3);
     ask(4, 1);
     expect(lateIds()).toEqual([2, 3]);
-    reads.heard(appliedReport(false));
+    reads.onApplierReport(appliedReport(false));
     ask(5);
     expect(lateIds()).toEqual([2, 3]);
   });
@@ -101,13 +101,13 @@ describe("ReaderFallback", () => {
     expect(lateIds()).toEqual([1]);
     apply();
     for (const [id, isSyncing] of [true, false].entries()) {
-      reads.heard({ kind: "together", reports: [appliedReport(isSyncing)] });
+      reads.onApplierReport({ kind: "together", reports: [appliedReport(isSyncing)] });
       ask(2 + id);
       time.advance(APPLIER_SILENCE_MS);
     }
     expect(lateIds()).toEqual([1, 2]);
-    reads.heard(appliedReport(true));
-    reads.heard({ kind: "applied-durably", index: 1 as LogIndex });
+    reads.onApplierReport(appliedReport(true));
+    reads.onApplierReport({ kind: "applied-durably", index: 1 as LogIndex });
     time.advance(APPLIER_SILENCE_MS);
     expect(lateIds()).toEqual([1, 2]);
   });
@@ -118,7 +118,7 @@ describe("ReaderFallback", () => {
     ask(1);
     ask(2);
     time.advance(APPLIER_SILENCE_MS / 2);
-    reads.heard(responseTo(1));
+    reads.onApplierReport(responseTo(1));
     time.advance(APPLIER_SILENCE_MS / 2);
     expect(lateIds()).toEqual([]);
     time.advance(APPLIER_SILENCE_MS);
@@ -128,7 +128,7 @@ describe("ReaderFallback", () => {
   it("does not take a report for silence that waits behind the timer", () => {
     const { apply, ask, reads, lateIds, time } = build();
     apply();
-    time.setTimer(APPLIER_SILENCE_MS, () => time.post(() => reads.heard(responseTo(1))));
+    time.setTimer(APPLIER_SILENCE_MS, () => time.post(() => reads.onApplierReport(responseTo(1))));
     ask(1);
     ask(2);
     time.advance(APPLIER_SILENCE_MS);

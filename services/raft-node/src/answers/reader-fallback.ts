@@ -46,7 +46,7 @@ export class ReaderFallback implements ActorRef<ApplierMessage> {
   }
 
   /** Must be called for each report of the applier. */
-  heard(report: ApplierReport): void {
+  onApplierReport(report: ApplierReport): void {
     this.#lastReportAt = this.dependencies.clock.now();
     this.#isStalled = false;
     this.#trackReport(report);

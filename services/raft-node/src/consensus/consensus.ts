@@ -254,9 +254,9 @@ export class Consensus implements ActorRef<RaftMessage> {
         traces: this.#traces,
         toldRemoved,
         rolledBack: this.dependencies.rolledBack,
-        heard: (from, messages) => {
-          this.#leaderLoss.heard(from, messages);
-          this.#heartbeats.heard(from, messages);
+        onMessages: (from, messages) => {
+          this.#leaderLoss.onMessages(from, messages);
+          this.#heartbeats.onMessages(from, messages);
         },
         outdated: (by, version) => outdated(describeOutdatedBuild(by, version, clusterVersionMax)),
         integrity,

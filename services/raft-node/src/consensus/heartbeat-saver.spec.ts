@@ -38,7 +38,7 @@ class Leader {
   }
 
   respond(from: MemberId): void {
-    this.saver.heard(from, [
+    this.saver.onMessages(from, [
       { kind: "heartbeat-response", term: TERM, round: this.#round, needsSnapshot: false },
     ]);
   }

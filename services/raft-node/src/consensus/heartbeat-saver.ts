@@ -30,7 +30,7 @@ class PeerLatency {
     this.waitingSince ??= now;
   }
 
-  heard(round: number, now: Instant): void {
+  recordResponse(round: number, now: Instant): void {
     this.lastAckedRound = Math.max(this.lastAckedRound, round);
     if (this.waitingSince === undefined) return;
     const tookMs = now - this.waitingSince;
@@ -94,10 +94,10 @@ export class HeartbeatSaver {
   }
 
   /** Called for all messages of other members. */
-  heard(from: MemberId, messages: readonly Message[]): void {
+  onMessages(from: MemberId, messages: readonly Message[]): void {
     for (const message of messages) {
       if (message.kind !== "heartbeat-response") continue;
-      this.#latencyOf(from).heard(message.round, this.dependencies.clock.now());
+      this.#latencyOf(from).recordResponse(message.round, this.dependencies.clock.now());
       this.#delayed.drop(({ message: delayed }) => delayed.kind === "heartbeat" && this.#hasResponse(delayed.round));
     }
   }

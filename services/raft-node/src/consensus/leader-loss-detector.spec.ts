@@ -35,7 +35,7 @@ describe("LeaderLossDetector", () => {
     const { time, probe, probes } = start();
     for (let beats = 0; beats < 10; beats += 1) {
       time.advance(100);
-      probe.heard(A, [HEARTBEAT]);
+      probe.onMessages(A, [HEARTBEAT]);
     }
     time.advance(149);
     expect(probes).toEqual([]);
@@ -46,12 +46,12 @@ describe("LeaderLossDetector", () => {
   it("counts only heartbeats of the leader", () => {
     const { time, probe, probes, heartbeats } = start();
     time.advance(100);
-    probe.heard(C, [HEARTBEAT]);
-    probe.heard(A, []);
+    probe.onMessages(C, [HEARTBEAT]);
+    probe.onMessages(A, []);
     time.advance(50);
     expect(probes).toHaveLength(1);
     expect(heartbeats).toEqual([]);
-    probe.heard(A, [HEARTBEAT]);
+    probe.onMessages(A, [HEARTBEAT]);
     expect(heartbeats).toEqual([150]);
   });
 
@@ -120,7 +120,7 @@ describe("LeaderLossDetector", () => {
   it("ignores the broker's response if a heartbeat came meanwhile, or another leader", () => {
     const { time, told, probe, respond } = start();
     time.advance(150);
-    probe.heard(A, [HEARTBEAT]);
+    probe.onMessages(A, [HEARTBEAT]);
     respond(true);
     expect(told).toEqual([]);
     time.advance(150);

@@ -86,7 +86,7 @@ export class LeaderLossDetector {
   }
 
   /** Records a heartbeat of the leader. Other messages don't count, because only heartbeats come at regular times. */
-  heard(from: MemberId, messages: readonly Message[]): void {
+  onMessages(from: MemberId, messages: readonly Message[]): void {
     if (from !== this.#currentLeader?.leader || !messages.some(({ kind }) => kind === "heartbeat")) return;
     this.#lastHeartbeatAt = this.dependencies.clock.now();
     this.dependencies.heartbeat();

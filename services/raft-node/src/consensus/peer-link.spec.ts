@@ -28,7 +28,7 @@ function build() {
     const state: { note: IntegrityMessage } = { note: {} };
     const integrity = {
       currentReport: () => state.note,
-      heard: (_from: MemberId, _incarnation: number, note: IntegrityMessage) => void notes.push(note),
+      receiveReport: (_from: MemberId, _incarnation: number, note: IntegrityMessage) => void notes.push(note),
     };
     const peer = new PeerLink(
       {
@@ -48,7 +48,7 @@ function build() {
         toldRemoved: (by) => removedBy.push(by),
         rolledBack: (by) => rolledBackBy.push(by),
         outdated: (by, version) => outdatedBy.push([by, version]),
-        heard: (from, messages) => void said.push([from, messages]),
+        onMessages: (from, messages) => void said.push([from, messages]),
         integrity,
       },
     );

@@ -42,12 +42,12 @@ export interface PeerLinkDependencies {
   /** Called when the member `by` knows a later start of this member, or a different start with the same number. So this member's disk was rolled back, and has lost the votes and entries of that start. */
   readonly rolledBack?: ((by: MemberId) => void) | undefined;
   /** Called for each accepted envelope. */
-  readonly heard: (from: MemberId, messages: readonly Message[]) => void;
+  readonly onMessages: (from: MemberId, messages: readonly Message[]) => void;
   /** Exchanges integrity reports, such as effect hashes. They travel with Raft's messages, but Raft does not see them. */
   readonly integrity: {
     /** Returns the report to send with a heartbeat response. */
     currentReport(): IntegrityMessage;
-    heard(from: MemberId, incarnation: number, report: IntegrityMessage): void;
+    receiveReport(from: MemberId, incarnation: number, report: IntegrityMessage): void;
   };
 }
 
@@ -225,9 +225,9 @@ export class PeerLink {
       this.#publish(from, [], undefined, { receiverRemoved: true });
       return;
     }
-    if (integrity !== undefined) this.dependencies.integrity.heard(from, incarnation, integrity);
+    if (integrity !== undefined) this.dependencies.integrity.receiveReport(from, incarnation, integrity);
     this.dependencies.traces?.received(inbound.headers);
-    this.dependencies.heard(from, messages);
+    this.dependencies.onMessages(from, messages);
     this.dependencies.raft.tell({ kind: "peer", from, incarnation, messages });
   }
 

@@ -44,7 +44,7 @@ describe("their file", () => {
 
   const run = async (cluster: string, ...reports: object[]) => {
     const file = new SourcesFile({ directory, cluster }, undefined, new VirtualTime());
-    for (const one of reports) file.heard(JSON.stringify(one));
+    for (const one of reports) file.recordAgentReport(JSON.stringify(one));
     await file[Symbol.asyncDispose]();
     return readSources(directory).backups;
   };

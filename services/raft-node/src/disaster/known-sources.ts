@@ -131,7 +131,7 @@ export class SourcesFile implements AsyncDisposable {
    *
    * @param json The agent's status.
    */
-  heard(json: string): void {
+  recordAgentReport(json: string): void {
     try {
       const backups = withReport(
         this.#sources.backups,

@@ -261,7 +261,7 @@ export class Healer {
 
   readonly #receive = (message: HealMessage, respond: (content: HealMessage) => void): void => {
     if (message.kind === "introduction" && this.#isOfThisCluster(message))
-      return this.#placements.heard(message, this.dependencies.clock.now());
+      return this.#placements.receiveAnnouncement(message, this.dependencies.clock.now());
     if (message.kind === "survey" && this.#isOfThisCluster(message))
       return void this.#buildReport(message.about).then(respond);
     if (message.kind !== "admit" && message.kind !== "leave" && message.kind !== "check") return;

@@ -33,7 +33,7 @@ describe("a leader that can't apply an entry", () => {
 
       for (; clock.now() < 4 * timeoutMs; clock.advance(100))
         for (const voter of voters.slice(1))
-          failures.heard(voter, { effects: { index: 5 } } as IntegrityMessage);
+          failures.receiveReport(voter, { effects: { index: 5 } } as IntegrityMessage);
 
       expect(offered).toEqual([2n, 3n, 4n, 2n]);
     },

@@ -96,7 +96,7 @@ export class ApplyFailures {
     this.#heldEntry = undefined;
   }
 
-  heard(from: MemberId, { applyReport, effects }: IntegrityMessage): void {
+  receiveReport(from: MemberId, { applyReport, effects }: IntegrityMessage): void {
     if (applyReport !== undefined && this.#isLeader) this.#proposeReport(applyReport);
     if (effects !== undefined && this.#heldEntry !== undefined && effects.index >= this.#heldEntry.index)
       this.#appliedElsewhere(from);

@@ -46,7 +46,7 @@ class Bench {
   }
 
   hear(from: MemberId, index: number, hash: number, incarnation = 1): void {
-    this.monitor.heard(from, incarnation, { effects: { index, hash } });
+    this.monitor.receiveReport(from, incarnation, { effects: { index, hash } });
   }
 
   tick(milliseconds = 500): void {
@@ -168,7 +168,7 @@ describe("CorruptionMonitor", () => {
     const bench = new Bench().apply();
     bench.role = "follower";
     bench.tick();
-    bench.monitor.heard(B, 4, { senderCorrupt: { incarnation: 4, why: WHY } });
+    bench.monitor.receiveReport(B, 4, { senderCorrupt: { incarnation: 4, why: WHY } });
     bench.tick();
     expect(bench.alarms).toEqual([]);
     bench.role = "leader";
@@ -179,7 +179,7 @@ describe("CorruptionMonitor", () => {
 
   it("clears the alarm once the member agrees after a restart, and not before", () => {
     const bench = new Bench().apply();
-    bench.monitor.heard(B, 4, { senderCorrupt: { incarnation: 4, why: WHY } });
+    bench.monitor.receiveReport(B, 4, { senderCorrupt: { incarnation: 4, why: WHY } });
     bench.tick();
     bench.hear(B, 1, 10, 4); // a late message from the time before it ended
     bench.tick();
@@ -195,7 +195,7 @@ describe("CorruptionMonitor", () => {
   it("forgets the corruption if another leader has cleared its alarm", () => {
     const bench = new Bench();
     bench.role = "follower";
-    bench.monitor.heard(B, 1, { senderCorrupt: { incarnation: 1, why: WHY } });
+    bench.monitor.receiveReport(B, 1, { senderCorrupt: { incarnation: 1, why: WHY } });
     bench.tick();
     bench.alarms = [{ type: "corrupt", memberId: B }];
     bench.tick();
@@ -209,9 +209,9 @@ describe("CorruptionMonitor", () => {
 
   it("does not warn a corrupt member after its restart, because it may be healthy", () => {
     const bench = new Bench().apply();
-    bench.monitor.heard(B, 4, { senderCorrupt: { incarnation: 4, why: WHY } });
+    bench.monitor.receiveReport(B, 4, { senderCorrupt: { incarnation: 4, why: WHY } });
     bench.said();
-    bench.monitor.heard(B, 5, {});
+    bench.monitor.receiveReport(B, 5, {});
     bench.tick();
     expect(bench.said()).toEqual([]);
   });
@@ -241,9 +241,9 @@ describe("CorruptionMonitor", () => {
 
   it("fences this member if others report corruption in this start, not in an earlier one", () => {
     const bench = new Bench();
-    bench.monitor.heard(B, 1, { receiverCorrupt: { incarnation: 6, why: WHY } });
+    bench.monitor.receiveReport(B, 1, { receiverCorrupt: { incarnation: 6, why: WHY } });
     expect(bench.ownCorruption).toEqual([]);
-    bench.monitor.heard(B, 1, { receiverCorrupt: { incarnation: 7, why: WHY } });
+    bench.monitor.receiveReport(B, 1, { receiverCorrupt: { incarnation: 7, why: WHY } });
     expect(bench.ownCorruption).toEqual([expect.stringContaining(WHY)]);
   });
 
@@ -259,7 +259,7 @@ describe("CorruptionMonitor", () => {
 
   it("returns its hash at an index, if it is still known", () => {
     const bench = new Bench().apply().apply();
-    for (const effectsWanted of [1, 3]) bench.monitor.heard(B, 1, { effectsWanted });
+    for (const effectsWanted of [1, 3]) bench.monitor.receiveReport(B, 1, { effectsWanted });
     expect(bench.said()).toEqual([[B, { effects: { index: 1, hash: 10 } }]]);
   });
 });

@@ -79,7 +79,7 @@ export class CorruptionMonitor {
     this.#history.restart({ index, hash: effectHash });
   }
 
-  heard(from: MemberId, incarnation: number, report: IntegrityMessage): void {
+  receiveReport(from: MemberId, incarnation: number, report: IntegrityMessage): void {
     this.#incarnations.set(from, incarnation);
     const { effects, effectsWanted, receiverCorrupt, senderCorrupt } = report;
     if (effects !== undefined) this.#compare(from, effects);
@@ -160,7 +160,7 @@ export class CorruptionMonitor {
     if (this.#leaderTerm === undefined) return;
     // A member that has applied other entries is not corrupt. It may hold writes that this leader lacks, and Raft finds that out.
     if (this.#history.at(digest.index)?.hash !== digest.hash && this.#isUnmatched(from, digest.index)) return;
-    const agrees = this.#comparison.heard(from, digest, this.dependencies.clock.now());
+    const agrees = this.#comparison.compare(from, digest, this.dependencies.clock.now());
     if (agrees === undefined) return;
     this.#resolveDispute(this.dependencies.view().raft, !agrees);
     if (!agrees) {

@@ -43,7 +43,7 @@ export class EffectComparison {
    *
    * @returns Whether the two members agree. `undefined` if that can't be decided, or not yet.
    */
-  heard(from: MemberId, digest: EffectDigest, now: number): boolean | undefined {
+  compare(from: MemberId, digest: EffectDigest, now: number): boolean | undefined {
     const { history } = this.dependencies;
     const own = history.at(digest.index);
     if (own === undefined) {

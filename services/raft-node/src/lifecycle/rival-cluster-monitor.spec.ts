@@ -20,7 +20,7 @@ async function checked(callers: readonly (typeof SUCCESSOR)[]): Promise<string[]
     givenDir: "dir",
     hasRecoveryIntent: () => Promise.resolve(false),
     callers: () => callers,
-    hearBrokers: () => Promise.resolve({ greetings, callers }),
+    probeBrokers: () => Promise.resolve({ greetings, callers }),
   };
   using watch = new RivalClusterMonitor(
     { memberId: 1n, cluster: "c", lineage: { clusterId: 8n, ancestors: [] } },
@@ -79,7 +79,7 @@ async function connectedAt({ hasLeader = true, clusterOfM3 = 8n }): Promise<read
         write: () => Promise.resolve(),
         givenDir: "dir",
         hasRecoveryIntent: () => Promise.resolve(false),
-        hearBrokers: (_urls, connected) => {
+        probeBrokers: (_urls, connected) => {
           looks.push(connected?.toSorted());
           return Promise.resolve({});
         },

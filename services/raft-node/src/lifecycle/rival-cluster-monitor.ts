@@ -6,7 +6,7 @@ import {
   copiesText,
   describeRefusal,
   fencedBy,
-  hearsPredecessor,
+  seesPredecessor,
   isUnledRestore,
   knowsNoWrite,
   mayBeClone,
@@ -50,10 +50,10 @@ export interface WatchedHost extends Pick<LifecycleHost, "flags" | "write"> {
    *
    * @param connected The peer URLs of the members that have just answered over the open connections. They need no new connection.
    */
-  hearBrokers?(
+  probeBrokers?(
     peerUrls: readonly string[],
     connected?: readonly string[],
-  ): Promise<Pick<ReviewInput["heard"], "greetings" | "callers" | "sideReports">>;
+  ): Promise<Pick<ReviewInput["responses"], "greetings" | "callers" | "sideReports">>;
   /** Lets this member's broker connect to these peer URLs too. */
   call?(peerUrls: readonly string[]): void;
   /** Tells the member at this peer URL that a clone of its cluster runs. */
@@ -180,7 +180,7 @@ export class RivalClusterMonitor implements Disposable {
       host.flags().hasOwnBroker ? [] : collectNotices(this.dependencies),
     ]);
     // A peer whose machine is off makes probing the brokers slow, so they are probed only if another cluster has connected.
-    const brokers = host.callers?.().length ? await host.hearBrokers?.(this.#peerUrls()) : undefined;
+    const brokers = host.callers?.().length ? await host.probeBrokers?.(this.#peerUrls()) : undefined;
     const { refusal, restarts, changes = [] } = review(this.#reviewInput({ initialMembers, notices, ...brokers }));
     if (refusal !== undefined) throw new StartRefusedError(refusal.reason, host.flags(), host.givenDir);
     if (restarts !== true) return;
@@ -193,9 +193,9 @@ export class RivalClusterMonitor implements Disposable {
   async awaitPredecessor(): Promise<void> {
     const { host, clock } = this.dependencies;
     if (!knowsNoWrite(this.#writesAndRecord)) return;
-    const brokers = await host.hearBrokers?.(this.#peerUrls());
+    const brokers = await host.probeBrokers?.(this.#peerUrls());
     const notices = host.flags().hasOwnBroker ? [] : await collectNotices(this.dependencies);
-    if (hearsPredecessor(this.#reviewInput({ notices, ...brokers }))) this.#waitsUntil = clock.now() + PREDECESSOR_REPORT_WAIT_MS;
+    if (seesPredecessor(this.#reviewInput({ notices, ...brokers }))) this.#waitsUntil = clock.now() + PREDECESSOR_REPORT_WAIT_MS;
   }
 
   /** Runs the periodic checks until the monitor is disposed. */
@@ -238,7 +238,7 @@ export class RivalClusterMonitor implements Disposable {
     const connected = isRoutine ? advertisedPeerUrls(this.#reviewInput({ notices: await pendingNotices })) : [];
     const [notices, brokers, initialMembers] = await Promise.all([
       pendingNotices,
-      host.hearBrokers?.(this.#peerUrls(), connected),
+      host.probeBrokers?.(this.#peerUrls(), connected),
       shouldQueryVoters ? this.#bootstrapPeers.queryAll() : undefined,
     ]);
     if (this.#isDisposed) return;
@@ -262,7 +262,7 @@ export class RivalClusterMonitor implements Disposable {
     this.#lastReview = result;
     for (const url of tells?.urls ?? []) host.tell?.(url, tells!.report);
     const waits =
-      now < (this.#waitsUntil ?? 0) && otherCluster?.split === undefined && hearsPredecessor(input);
+      now < (this.#waitsUntil ?? 0) && otherCluster?.split === undefined && seesPredecessor(input);
     if (!waits) this.#waitsUntil = undefined;
     if (!this.isFenced) this.dependencies.release();
     if (calls.length > 0) host.call?.(calls);
@@ -324,11 +324,11 @@ export class RivalClusterMonitor implements Disposable {
     );
   }
 
-  #reviewInput(observed: ReviewInput["heard"]): ReviewInput {
+  #reviewInput(observed: ReviewInput["responses"]): ReviewInput {
     const { host, status, clock } = this.dependencies;
     return {
       ...this.options,
-      heard: observed,
+      responses: observed,
       flags: host.flags(),
       record: this.#record,
       own: this.#ownCopyStatus(),

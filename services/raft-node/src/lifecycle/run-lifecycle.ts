@@ -81,7 +81,7 @@ export async function runLifecycle(
 ): Promise<Run> {
   const startedAt = clock.now();
   let connectedAt = startedAt;
-  let responses: StartInput["heard"] = {};
+  let responses: StartInput["responses"] = {};
   const seenMemberNames = new Set<string>();
   let takeover: StartInput["takeover"];
   let randomValues = host.draw();
@@ -104,7 +104,7 @@ export async function runLifecycle(
       flags,
       directory,
       network: host.network,
-      heard: responses,
+      responses,
       met: [...seenMemberNames],
       takeover,
       elapsedMs,

@@ -24,7 +24,7 @@ function build(membership = MEMBERSHIP) {
         const peers = [VOTER, LEARNER].map((member) => ({ member, active: responding.has(member) }));
         return { ...status, peers };
       },
-      heard: (member) => heard.get(member),
+      reportedVersion: (member) => heard.get(member),
       membership,
     },
   );

@@ -30,7 +30,7 @@ export class ClusterVersionRaise {
       readonly raft: ActorRef<RaftMessage>;
       readonly status: () => LeaderStatus;
       /** Returns the version that the newest start of a member can apply. `undefined` if no message of it has come yet. */
-      readonly heard: (member: MemberId) => number | undefined;
+      readonly reportedVersion: (member: MemberId) => number | undefined;
       /** The membership in the applied state at the start. */
       readonly membership: Membership;
     },
@@ -59,7 +59,7 @@ export class ClusterVersionRaise {
   #versionOf(member: MemberId, activeMembers: ReadonlySet<MemberId>): number {
     const { memberId, clusterVersionMax } = this.options;
     if (member === memberId) return clusterVersionMax;
-    if (activeMembers.has(member)) return this.dependencies.heard(member) ?? 0;
+    if (activeMembers.has(member)) return this.dependencies.reportedVersion(member) ?? 0;
     const isUnstarted = this.#membership.members.some(({ id, name }) => id === member && name === "");
     return isUnstarted ? clusterVersionMax : 0;
   }

@@ -5,7 +5,7 @@ const [A, B, C] = [0xan, 0xbn, 0xcn] as [MemberId, MemberId, MemberId];
 const placed = (id: MemberId, site?: string, leaderPriority = 1): Placements =>
   new Placements(id, { site, leaderPriority });
 const tell = (from: Placements, to: Placements, now: number): void =>
-  to.heard(from.takeIntroduction(1, now)!, now);
+  to.receiveAnnouncement(from.takeIntroduction(1, now)!, now);
 
 describe("Placements", () => {
   it("send nothing without sites and priorities, not even after move-leader", () => {

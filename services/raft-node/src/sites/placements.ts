@@ -37,7 +37,7 @@ const PRIORITY_TTL_MS = 5 * ANNOUNCE_EVERY_MS;
 export class Placements {
   /** The site of each member, by its id in hexadecimal. */
   readonly #sites = new Map<string, string | undefined>();
-  readonly #priorities = new Map<MemberId, { readonly priority: number; readonly heardAt: Instant }>();
+  readonly #priorities = new Map<MemberId, { readonly priority: number; readonly receivedAt: Instant }>();
   /** The last `move-leader` that this member has got as the leader. */
   #chosen: ChosenLeader | undefined;
   /** The last term for which this member was chosen. A refused `move-leader` may have named another member for the same term. */
@@ -66,7 +66,7 @@ export class Placements {
 
   priorityOf(member: MemberId, now: Instant): number {
     const entry = this.#priorities.get(member);
-    return entry !== undefined && now - entry.heardAt < PRIORITY_TTL_MS
+    return entry !== undefined && now - entry.receivedAt < PRIORITY_TTL_MS
       ? entry.priority
       : DEFAULT_LEADER_PRIORITY;
   }
@@ -76,11 +76,11 @@ export class Placements {
     return this.#chosenTerm === term;
   }
 
-  heard({ id, site, leaderPriority, sites, chosen }: Introduction, now: Instant): void {
+  receiveAnnouncement({ id, site, leaderPriority, sites, chosen }: Introduction, now: Instant): void {
     for (const [otherId, otherSite] of Object.entries(sites))
       if (!this.#sites.has(otherId)) this.#sites.set(otherId, otherSite);
     this.#sites.set(hexId(id), site);
-    this.#priorities.set(id, { priority: leaderPriority, heardAt: now });
+    this.#priorities.set(id, { priority: leaderPriority, receivedAt: now });
     this.#hasPeerWithStaleSite ||= (sites[hexId(this.memberId)] ?? this.own.site) !== this.own.site;
     if (chosen?.id === this.memberId) this.#chosenTerm = Math.max(this.#chosenTerm, chosen.term);
   }

@@ -178,7 +178,7 @@ function openState(
     { start, share, meters },
     {
       report: (message) => {
-        fallback.heard(message);
+        fallback.onApplierReport(message);
         report(message);
       },
       failed: (error) => failed("applier", error),

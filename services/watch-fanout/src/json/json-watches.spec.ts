@@ -107,7 +107,7 @@ describe("JsonWatches", () => {
     const beat = (isHeard: boolean): void => {
       bench.pass(2000);
       const [stream] = bench.heartbeats.splice(0);
-      bench.watches.receive(bench.hub, { kind: "json-heartbeat", stream: stream!, isHeard });
+      bench.watches.receive(bench.hub, { kind: "json-heartbeat", stream: stream!, hasSubscriber: isHeard });
     };
     for (const isHeard of [false, false, true, false, false]) beat(isHeard);
     expect([bench.watches.size, bench.hub.streamCount]).toEqual([1, 1]);

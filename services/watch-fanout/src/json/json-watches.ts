@@ -20,7 +20,7 @@ export type JsonWatchesMessage =
   /** The deliveries up to `sequence` have been sent, so the stream's window is free for more. */
   | { readonly kind: "json-sent"; readonly stream: StreamId; readonly sequence: number }
   /** Whether anybody subscribes to the inbox of the watch. */
-  | { readonly kind: "json-heartbeat"; readonly stream: StreamId; readonly isHeard: boolean };
+  | { readonly kind: "json-heartbeat"; readonly stream: StreamId; readonly hasSubscriber: boolean };
 
 export interface JsonHeartbeat {
   readonly stream: StreamId;
@@ -166,7 +166,7 @@ export class JsonWatches {
     const active = this.#watches.get(stream);
     if (active === undefined) return;
     if (message.kind === "json-sent") return hub.acknowledge(stream, message.sequence);
-    active.unheard = message.isHeard ? 0 : active.unheard + 1;
+    active.unheard = message.hasSubscriber ? 0 : active.unheard + 1;
     if (active.unheard >= MISSED_HEARTBEATS_MAX) this.close(hub, stream);
   }
 

@@ -100,7 +100,7 @@ interface Stream {
   readonly whole: boolean;
   /** `undefined`: the subscriber is a gateway, which checks its clients itself. */
   application: Application | undefined;
-  heardAt: number;
+  lastSeenAt: number;
   /** True while new watchers wait for the quota of their user. */
   isAdmitting?: boolean;
 }
@@ -286,7 +286,7 @@ export class SubscriberStreams {
     const { stream: id, ack, firstCommand: first, commands, close } = control;
     const stream = this.#findStream(id, application);
     if (stream !== undefined) {
-      stream.heardAt = this.dependencies.clock.now();
+      stream.lastSeenAt = this.dependencies.clock.now();
       if (close) this.close(id);
       else {
         this.dependencies.hub()?.acknowledge(id, ack);
@@ -330,7 +330,7 @@ export class SubscriberStreams {
     const current = hub();
     if (current !== undefined) this.#json.tick(current, now, origin());
     const idleBefore = now - this.options.streamIdleMs;
-    for (const [id, { heardAt: lastSeenAt }] of this.#streams) if (lastSeenAt < idleBefore) this.close(id);
+    for (const [id, { lastSeenAt }] of this.#streams) if (lastSeenAt < idleBefore) this.close(id);
   }
 
   close(id: StreamId): void {
@@ -367,7 +367,7 @@ export class SubscriberStreams {
     // Only a gateway may name the client. A stream without a client's name gets a flow of its own.
     const flow = application === undefined ? open.share : permissions.flowOf(application, reply);
     hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts, flow ?? ["", deliver]);
-    this.#streams.set(id, { deliver, reply, whole: needsSingleMessage, application, heardAt: clock.now() });
+    this.#streams.set(id, { deliver, reply, whole: needsSingleMessage, application, lastSeenAt: clock.now() });
     this.#openedWhileCutOff?.set(id, clock.now());
     this.#execute({ id, first: 1, commands }, revision);
     publish(reply, encodeWatchOpened(this.options.source));

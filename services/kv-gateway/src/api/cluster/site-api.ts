@@ -53,7 +53,7 @@ export class SiteApi {
   /** Finds the member with the highest applied index. One that lags may not know the members that have the newest writes. */
   #findMostUpToDate(done: (member: MemberId | undefined) => void): void {
     const { directory, queries } = this.routing;
-    const members = directory.heardOf;
+    const members = directory.knownMembers;
     let pendingCount = members.length;
     let mostUpToDate: NodeStatus | undefined;
     if (pendingCount === 0) return done(undefined);

@@ -122,7 +122,7 @@ export class ClientPort implements AsyncDisposable {
     const forget = (): void => {
       sniffTimer.cancel();
       this.#sniffing.delete(socket);
-      this.#limits?.heard(socket);
+      this.#limits?.endPending(socket);
     };
     const sniffTimer = startTimer(this.#sniffMs, () => {
       this.#limits?.tooLate();

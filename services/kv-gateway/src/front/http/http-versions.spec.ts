@@ -89,14 +89,14 @@ describe.each([
     const request = client.start("POST", "/v3/watch");
     request.body.write(createRequest("a"));
     const fake = await streams.next();
-    await fake.heard(1);
+    await fake.waitForEvents(1);
     fake.sink.send(created);
     const { status, body } = await request.response();
     expect(status).toBe(200);
     const [line] = (await once(body, "data")) as [Buffer];
     expect(line.toString()).toBe('{"result":{"watch_id":"1","created":true}}\n');
     request.body.write(createRequest("b"));
-    await fake.heard(2);
+    await fake.waitForEvents(2);
     request.cancel();
     await until(() => fake.events.at(-1) === "cancel");
     expect(fake.events.slice(0, 2)).toEqual(["a", "b"]);
@@ -106,7 +106,7 @@ describe.each([
     const request = client.start("POST", "/v3/watch");
     request.body.end(createRequest("a"));
     const fake = await streams.next();
-    await fake.heard(2);
+    await fake.waitForEvents(2);
     fake.sink.send(created);
     fake.sink.end();
     const { body } = await request.response();

@@ -116,7 +116,7 @@ describe("Http1Server", () => {
     const connection = api.connection();
     connection.socket.end(postText("/v3/watch", '{"create_request":{}}'));
     const fake = await streams.next();
-    await fake.heard(3);
+    await fake.waitForEvents(3);
     expect(fake.events.at(-1)).toBe("cancel");
     expect(await connection.end()).toBe("");
   });

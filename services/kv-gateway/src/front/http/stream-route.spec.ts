@@ -34,7 +34,7 @@ describe("a stream over HTTP/JSON", () => {
     expect(fake.sink.send(created)).toBe(true);
     await socket.read(/{"result":{"watch_id":"1","created":true}}\n/);
     socket.send(chunkOf(create("b").slice(9)) + "0\r\n\r\n");
-    await fake.heard(3);
+    await fake.waitForEvents(3);
     expect(fake.events).toEqual(["a", "b", "end"]);
     fake.sink.send(created);
     fake.sink.end();
@@ -52,11 +52,11 @@ describe("a stream over HTTP/JSON", () => {
     socket.send(postText("/v3/watch", create("k"), "Authorization: bare\r\n"));
     const fake = await streams.next();
     expect(fake.context.token).toBe("bare");
-    await fake.heard(2);
+    await fake.waitForEvents(2);
     fake.sink.send(created);
     await socket.read(/"created":true}}\n/);
     socket.socket.destroy();
-    await fake.heard(3);
+    await fake.waitForEvents(3);
     expect(fake.events).toEqual(["k", "end", "cancel"]);
     fake.sink.send(created);
     fake.sink.end();
@@ -112,7 +112,7 @@ describe("a stream over HTTP/JSON", () => {
     const socket = api.connection();
     socket.send(postText("/v3/watch", create("k")));
     const fake = await streams.next();
-    await fake.heard(2);
+    await fake.waitForEvents(2);
     socket.socket.pause();
     const large = etcdserverpb.WatchResponse.encode({ cancelReason: "x".repeat(1024 * 1024) }).finish();
     let sent = 0;
@@ -121,7 +121,7 @@ describe("a stream over HTTP/JSON", () => {
       await new Promise((resolve) => setImmediate(resolve));
     }
     socket.socket.resume();
-    await fake.heard(3);
+    await fake.waitForEvents(3);
     expect(fake.events).toContain("drained");
   });
 
@@ -129,13 +129,13 @@ describe("a stream over HTTP/JSON", () => {
     const connection = api.connection();
     connection.send(`${open}\r\n${chunkOf(create("a"))}`);
     const fake = await streams.next();
-    await fake.heard(1);
+    await fake.waitForEvents(1);
     fake.sink.pause();
     connection.send(`${chunkOf(create("b"))}0\r\n\r\n`);
     await api.get("/version"); // answered after the above has arrived
     expect(fake.events).toEqual(["a"]);
     fake.sink.resume();
-    await fake.heard(3);
+    await fake.waitForEvents(3);
     expect(fake.events).toEqual(["a", "b", "end"]);
   });
 
@@ -148,7 +148,7 @@ describe("a stream over HTTP/JSON", () => {
       expect(fake.events).toEqual(expected);
       fake.sink.resume();
     }
-    await fake.heard(4);
+    await fake.waitForEvents(4);
     expect(fake.events).toEqual(["a", "b", "c", "end"]);
   });
 });

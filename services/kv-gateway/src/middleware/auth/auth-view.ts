@@ -55,7 +55,7 @@ export class AuthView {
     private readonly linearizable: ActorRef<ReadCall>,
     private readonly serializable: ActorRef<ReadCall>,
     private readonly tracker: Pick<LeaderTracker, "leader" | "isLeaderless">,
-    private readonly directory: Pick<MemberDirectory, "homeMember" | "heardOf" | "isLearner">,
+    private readonly directory: Pick<MemberDirectory, "homeMember" | "knownMembers" | "isLearner">,
     private readonly queries: Pick<NodeQueries, "status" | "confirm">,
   ) {}
 
@@ -96,7 +96,7 @@ export class AuthView {
 
   /** Waits until each member has applied all acknowledged writes. A member that is too slow for {@link recent} is skipped. */
   whenAllApplied(done: () => void): void {
-    const members = this.directory.heardOf;
+    const members = this.directory.knownMembers;
     let pendingCount = members.length;
     if (pendingCount === 0) return done();
     for (const member of members)

@@ -88,7 +88,7 @@ export class ConnectionLimits {
   }
 
   /** Ends the pending state: the client has sent its first bytes, or has disconnected. */
-  heard(socket: Socket): void {
+  endPending(socket: Socket): void {
     this.#pending.delete(socket);
   }
 

@@ -88,7 +88,7 @@ export class QuotaGuard {
     }
     if (rates?.sender === this.id) return;
     for (const { prefix, user, isRequests, amount } of rates?.uses ?? [])
-      this.rates.heard({
+      this.rates.chargeRemoteUsage({
         prefix: prefix ?? EMPTY_BYTES,
         user: user ?? "",
         isRequests: isRequests === true,

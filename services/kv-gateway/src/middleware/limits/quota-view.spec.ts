@@ -36,37 +36,37 @@ class Bench {
 describe("a gateway's view of quotas", () => {
   it("reads all pages once for each digest, and again after a failure", () => {
     const bench = new Bench();
-    bench.view.heard(0);
+    bench.view.onDigest(0);
     expect(bench.reads).toEqual([]);
-    bench.view.heard(digestOf(A, ANN));
+    bench.view.onDigest(digestOf(A, ANN));
     bench.reads.shift()!.fail(definite("timeout"));
-    bench.view.heard(digestOf(A, ANN));
+    bench.view.onDigest(digestOf(A, ANN));
     bench.respond([A], utf8("next"));
     bench.respond([ANN]);
-    bench.view.heard(digestOf(A, ANN));
+    bench.view.onDigest(digestOf(A, ANN));
     expect([bench.names, bench.reads]).toEqual([["a", "ann"], []]);
-    bench.view.heard(digestOf(rated("a", 2), ANN));
+    bench.view.onDigest(digestOf(rated("a", 2), ANN));
     expect(bench.reads).toHaveLength(1);
   });
 
   it("pauses after it has read thousands", () => {
     const bench = new Bench();
-    bench.view.heard(1);
+    bench.view.onDigest(1);
     bench.respond(Array.from({ length: 2000 }, (_none, at) => rated(`${at}`)));
-    bench.view.heard(2);
+    bench.view.onDigest(2);
     expect(bench.reads).toEqual([]);
     bench.time.advance(300);
-    bench.view.heard(2);
+    bench.view.onDigest(2);
     expect(bench.reads).toHaveLength(1);
   });
 
   it("keeps its own changes that an earlier read lacks", () => {
     const bench = new Bench();
-    bench.view.heard(digestOf(A));
+    bench.view.onDigest(digestOf(A));
     bench.view.changed(B);
     bench.view.changed({ ...A, limits: {} });
     bench.respond([A]);
-    bench.view.heard(digestOf(B));
+    bench.view.onDigest(digestOf(B));
     expect([bench.names, bench.reads]).toEqual([["b"], []]);
   });
 });

@@ -40,7 +40,7 @@ export class QuotaView {
   }
 
   /** Handles a digest from a member, and reloads the quotas if it differs. */
-  heard(digest: number): void {
+  onDigest(digest: number): void {
     if (digest === this.#digest || this.#changesDuringReload !== undefined || this.clock.now() < this.#pausedUntil)
       return;
     this.#changesDuringReload = [];

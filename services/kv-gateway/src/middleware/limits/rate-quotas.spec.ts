@@ -37,7 +37,7 @@ function build(quotas: Readonly<Record<string, QuotaLimits>>) {
         view,
         access: () => access,
         publishUsage: (uses) => {
-          for (const other of gateways.toSpliced(at, 1)) for (const use of uses) other.heard(use);
+          for (const other of gateways.toSpliced(at, 1)) for (const use of uses) other.chargeRemoteUsage(use);
         },
       }),
   );

@@ -72,7 +72,7 @@ export class RateQuotas {
   }
 
   /** Counts what another gateway has admitted. */
-  heard({ prefix, user, isRequests, amount }: RateUse): void {
+  chargeRemoteUsage({ prefix, user, isRequests, amount }: RateUse): void {
     const { view, clock } = this.dependencies;
     const quota = user === "" ? view.prefixes.get(prefix) : view.users.get(user);
     this.#getOrCreateRate(quota, isRequests ? "requestRate" : "writeRate")?.charge(amount, clock.now());

@@ -78,7 +78,7 @@ describe("quorate broker-config", () => {
 
   it("tells the broker of a member who hears which prefixes, until --events all", () => {
     const heard = (): unknown =>
-      applicationLogins(join(out, "credentials")).map(({ hears }) => hears?.map(textOf));
+      applicationLogins(join(out, "credentials")).map(({ eventPrefixes: hears }) => hears?.map(textOf));
     write({ events: "a=x/,a=y%2c/" });
     expect(heard()).toEqual([["x/", "y,/"], []]);
     rmSync(join(out, "permissions.conf"));

@@ -38,7 +38,7 @@ import {
 import { jwtUsers, nscScript, usersFile } from "./operator-files";
 import { hasOwnOperator, signUsers } from "./own-operator";
 import {
-  heardIn,
+  eventPrefixesByName,
   narrowedUsers,
   removals,
   replacedSecrets,
@@ -69,7 +69,7 @@ interface Access {
   readonly cluster: ClusterName;
   readonly users: readonly User[];
   readonly accounts: readonly ImportingAccount[];
-  readonly anonymousHears: readonly Uint8Array[] | undefined;
+  readonly anonymousEventPrefixes: readonly Uint8Array[] | undefined;
 }
 
 /** The NATS operator that signs the users' JWTs in operator mode: one that `nsc` manages, or one that this command creates. */
@@ -177,7 +177,7 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   const users = planned.map((login): User => ({
     ...login,
     ...(operator === undefined ? keptOrNewSecret(directory, login.name) : plannedCreds(directory, login.name)),
-    ...(isApplication(login) && { hears: eventPrefixBytesOf(givenName(login)) }),
+    ...(isApplication(login) && { eventPrefixes: eventPrefixBytesOf(givenName(login)) }),
   }));
   const tokens = [...users.map(({ inbox }) => inbox), ...accounts.flatMap((account) => account.logins)];
   const duplicate = tokens.find((token, index) => tokens.indexOf(token) < index);
@@ -187,8 +187,8 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   const access: Access = {
     cluster,
     users,
-    accounts: accounts.map((account) => ({ ...account, hears: eventPrefixBytesOf(account.name) })),
-    anonymousHears: eventPrefixBytesOf(""),
+    accounts: accounts.map((account) => ({ ...account, eventPrefixes: eventPrefixBytesOf(account.name) })),
+    anonymousEventPrefixes: eventPrefixBytesOf(""),
   };
   const files =
     operator === undefined ? configurationFiles(access, flags) : operatorFiles(access, operator, outDir, warn);
@@ -253,7 +253,7 @@ function chooseOperator(
 
 /** Returns the files for brokers whose configuration lists the users. */
 function configurationFiles(
-  { cluster, users, accounts, anonymousHears }: Access,
+  { cluster, users, accounts, anonymousEventPrefixes: anonymousHears }: Access,
   flags: Flags,
 ): WrittenFile[] {
   const logins = users.map((user): BrokerLogin => ({ ...user, ...readOrCreateIdentity(user.secret) }));
@@ -266,7 +266,7 @@ function configurationFiles(
               cluster,
               logins,
               allowsAnonymous: flags.anyClient ?? false,
-              anonymousHears,
+              anonymousEventPrefixes: anonymousHears,
             }),
             use: "include it in the configuration of every broker, then reload (nats-server --signal reload)",
           },
@@ -329,7 +329,7 @@ function prefixesOfLastRun(
   directory: string,
   applications: readonly PlannedLogin[],
 ): ((name: string) => string[] | undefined) | undefined {
-  const prefixesByName = heardIn(before);
+  const prefixesByName = eventPrefixesByName(before);
   // The prefixes are also recorded beside the secrets, so they are found even if permissions.conf was moved to the brokers.
   for (const login of applications) {
     const recorded = readEventPrefixes(directory, login.name);

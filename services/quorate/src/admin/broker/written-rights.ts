@@ -64,7 +64,7 @@ function parseRights(text: string, ownAccount: string | undefined): Rights {
 }
 
 /** Returns the key prefixes whose events each application and account may receive, by its name in `--events`. `undefined` means all events. */
-export function heardIn(rights: Rights | undefined): Map<string, string[] | undefined> {
+export function eventPrefixesByName(rights: Rights | undefined): Map<string, string[] | undefined> {
   const prefixesByName = new Map<string, string[] | undefined>();
   for (const [principal, granted] of rights ?? []) {
     const name = principal === ANONYMOUS ? "" : /^(?:client|admin|account)-(.*)/.exec(principal)?.[1];
