@@ -38,7 +38,7 @@ export class Outbox {
   }
 
   /** Sends a message that acknowledges the log up to `ackedIndex`, once that part of the log is durable too. */
-  sendClaiming(to: MemberId, term: Term, message: Message, ackedIndex: LogIndex): void {
+  sendWhenDurable(to: MemberId, term: Term, message: Message, ackedIndex: LogIndex): void {
     const afterWriteId =
       ackedIndex > this.#persistence.durable ? this.#persistence.latestId : this.#persistence.hardStateId;
     this.#enqueue({ envelope: { to, message }, term, after: afterWriteId });

@@ -22,7 +22,7 @@ function build(limits = new Map([["ann", 5]])) {
     quotas.start();
     const open = (user: string, times: number): (() => void)[] =>
       Array.from({ length: times }, () =>
-        quotas.claim(user, 1, (refusal) => {
+        quotas.reserve(user, 1, (refusal) => {
           if (refusal === undefined) held.set(user, (held.get(user) ?? 0) + 1);
           else refusals.push(refusal);
         }),

@@ -27,7 +27,7 @@ interface Reservation {
 /** One exchange with the other processes, which decides a batch of reservations. */
 interface Round {
   readonly number: number;
-  readonly claims: Set<Reservation>;
+  readonly reservations: Set<Reservation>;
   /** The processes whose response is missing. */
   readonly awaited: Set<string>;
   readonly toldLimits: Map<string, number>;
@@ -98,14 +98,14 @@ export class WatcherQuotas {
    * @param done Gets the decision, and may be called synchronously. It must open the watchers before it returns.
    * @returns A function that cancels the reservation.
    */
-  claim(user: string, count: number, done: Reservation["done"]): () => void {
+  reserve(user: string, count: number, done: Reservation["done"]): () => void {
     const reservation = { user, count, done };
     if (this.dependencies.limits?.().has(user) === false) done(undefined);
     else {
       this.#waiting.add(reservation);
       this.#startRound();
     }
-    return () => void (this.#waiting.delete(reservation) || this.#round?.claims.delete(reservation));
+    return () => void (this.#waiting.delete(reservation) || this.#round?.reservations.delete(reservation));
   }
 
   get #hasLimits(): boolean {
@@ -123,14 +123,14 @@ export class WatcherQuotas {
     const awaited = new Set(this.#livePeers().keys());
     const timer = this.dependencies.clock.setTimer(RESPONSE_TIMEOUT_MS, () => this.#decide());
     this.#rounds += 1;
-    this.#round = { number: this.#rounds, claims: this.#waiting, awaited, toldLimits: new Map(), timer };
+    this.#round = { number: this.#rounds, reservations: this.#waiting, awaited, toldLimits: new Map(), timer };
     this.#waiting = new Set();
     if (awaited.size === 0) this.#decide();
     else this.#publish({ asks: this.#rounds });
   }
 
   #decide(): void {
-    const { claims: reservations, awaited, toldLimits: reportedLimits, timer } = this.#round!;
+    const { reservations, awaited, toldLimits: reportedLimits, timer } = this.#round!;
     timer.cancel();
     const limits = this.dependencies.limits?.() ?? reportedLimits;
     const totals = this.#totalsByUser(true);
@@ -192,7 +192,7 @@ export class WatcherQuotas {
     const { transport, subjects, clock } = this.dependencies;
     const openCounts = this.dependencies.countOpenWatchers();
     const limits = this.dependencies.limits?.();
-    const reservations = Map.groupBy(this.#round?.claims ?? [], ({ user }) => user);
+    const reservations = Map.groupBy(this.#round?.reservations ?? [], ({ user }) => user);
     const users = [...new Set([...openCounts.keys(), ...reservations.keys(), ...requestedUsers])].map((user) => ({
       user,
       held: openCounts.get(user) ?? 0,

@@ -419,12 +419,12 @@ function newWatchApi(
   { watchers }: QuotaGuard,
   { refusals }: ActivityMeter,
 ): WatchApi {
-  const quotas: Pick<typeof watchers, "isOn" | "claim"> = {
+  const quotas: Pick<typeof watchers, "isOn" | "reserve"> = {
     get isOn() {
       return watchers.isOn;
     },
-    claim: (user, count, done) =>
-      watchers.claim(user, count, (quota) => {
+    reserve: (user, count, done) =>
+      watchers.reserve(user, count, (quota) => {
         if (quota !== undefined) contained("metrics", () => refusals.add({ code: "quota-exceeded", quota }));
         done(quota);
       }),

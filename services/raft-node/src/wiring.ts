@@ -53,7 +53,7 @@ import { RaftNode, type RaftNodeDependencies, type RaftNodeOptions } from "./raf
 import { forceNewCluster } from "./startup/force-new-cluster/force-new-cluster";
 import {
   handOverMs,
-  connectAndClaimId,
+  connectAndLockId,
   type Connections,
   type ConnectDependencies,
 } from "./startup/connect-and-claim-id";
@@ -182,7 +182,7 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
   stack.use(await watchCredentials(options, s3Expiries));
   const transferLeadership = async (): Promise<void> => lateBound.node?.handOver(handOverMs(options));
   const status = (): NodeStatus | undefined => lateBound.node?.status();
-  const connections = await connectAndClaimId(options, stack, { ...environment, status, handOver: transferLeadership });
+  const connections = await connectAndLockId(options, stack, { ...environment, status, handOver: transferLeadership });
   const lineage = { ancestors: [], ...options.lineage, clusterId: options.clusterId };
   const isNew = options.initialClusterState !== "existing";
   if (isNew) changeRecord(options.dataDir, markActive);

@@ -29,7 +29,7 @@ import {
 import { WATCH_OPTIONS, type Watch, type WatchOptions } from "../watch/watch";
 import { entryOf, type BucketEntry, InvalidValueError, ValueCodec } from "./bucket-entry";
 import { BucketWatch } from "./bucket-watch";
-import { claimKeys } from "./key-owners";
+import { registerKeyPrefixes } from "./key-owners";
 import { checkSchema, type InputOf, type OutputOf, type Schema } from "./schema";
 
 /** The calls of a client that a bucket makes. */
@@ -112,7 +112,7 @@ export class Bucket<S extends Schema> {
     this.#prefix = bytesOf(copyIfBytes(prefix), "prefix");
     checkSchema(schema);
     const prefixText = textOf(this.#prefix);
-    claimKeys(outer, "bucket", prefixText, [prefixText]);
+    registerKeyPrefixes(outer, "bucket", prefixText, [prefixText]);
     this.#codec = new ValueCodec(prefixText, schema);
   }
 

@@ -15,7 +15,7 @@ const OWNERS = new WeakMap<object, Record<OwnerKind, Map<string, readonly string
  *
  * @throws {QuorateError} INVALID_ARGUMENT: a bucket and a queue of this connection would share keys, so the bucket would list and change jobs.
  */
-export function claimKeys(
+export function registerKeyPrefixes(
   { root, keys }: KeyHome,
   kind: OwnerKind,
   name: string,

@@ -1,5 +1,5 @@
 import { cursorProblem, JOB_STATES, PAGE_JOBS_MAX, PARTS, shownIdOf, type JobState } from "@quorate/queue";
-import { claimKeys } from "../bucket/key-owners";
+import { registerKeyPrefixes } from "../bucket/key-owners";
 import type { InputOf, OutputOf, Schema } from "../bucket/schema";
 import { untilAborted, withDeadline } from "../calls/abort";
 import type { ClientSpan } from "../calls/client-spans";
@@ -125,7 +125,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     QUEUE.check(options);
     const keys = new QueueKeys(name);
     const namespace = { root: dependencies.root, keys: dependencies.keySpace };
-    claimKeys(
+    registerKeyPrefixes(
       namespace,
       "queue",
       name,

@@ -205,8 +205,8 @@ export class RaftMember {
   }
 
   /** Sends a message that acknowledges the log up to `ackedIndex`, once that part of the log is durable. */
-  sendClaiming(to: MemberId, message: Message, ackedIndex: LogIndex): void {
-    this.#outbox.sendClaiming(to, this.#term, message, ackedIndex);
+  sendWhenDurable(to: MemberId, message: Message, ackedIndex: LogIndex): void {
+    this.#outbox.sendWhenDurable(to, this.#term, message, ackedIndex);
   }
 
   /**

@@ -38,7 +38,7 @@ interface TrackedObject {
 }
 
 /** A claim of a witness object for one half of its voters. */
-export interface Claim {
+export interface WitnessClaim {
   readonly object: string;
   readonly half: readonly MemberId[];
 }
@@ -148,8 +148,8 @@ export class Witness {
    *
    * @returns `undefined` if they are a quorum already, or if no claims would make them one.
    */
-  neededClaim(counts: (member: MemberId) => boolean): Claim | undefined {
-    let first: Claim | undefined;
+  neededClaim(counts: (member: MemberId) => boolean): WitnessClaim | undefined {
+    let first: WitnessClaim | undefined;
     for (const { object: witnessKey, voters } of voterSetsOf(this.member.configuration)) {
       if (includesMajority(voters, counts)) continue;
       const half = voters.filter(counts);
@@ -162,7 +162,7 @@ export class Witness {
   }
 
   /** Sends a claim, unless the last one may still be answered. */
-  claim({ object: witnessKey, half }: Claim): void {
+  claim({ object: witnessKey, half }: WitnessClaim): void {
     const tracked = this.#objects.get(witnessKey)!;
     if (this.#now < tracked.nextClaimAt) return;
     tracked.lastRequestAt = this.#now;

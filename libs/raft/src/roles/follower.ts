@@ -158,7 +158,7 @@ export class FollowerRole implements RoleBehaviour {
     const { term } = this.#member;
     this.#member.agreesUpTo(match);
     const outcome = { kind: "accepted", match } as const;
-    this.#member.sendClaiming(leader, { kind: "append-response", term, round, outcome }, match);
+    this.#member.sendWhenDurable(leader, { kind: "append-response", term, round, outcome }, match);
   }
 
   #heartbeat(from: MemberId, message: Heartbeat): void {

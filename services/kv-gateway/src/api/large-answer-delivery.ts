@@ -54,7 +54,7 @@ export class LargeResponseDelivery {
     parts.counters.push((bytes) => void this.budget.recordArrival(bytes));
     const flow = flowOfCall(context);
     if (context.takesParts === true)
-      return this.claimPassing(flow, parts.isOfWrite, (slot) =>
+      return this.acquireStreamingSlot(flow, parts.isOfWrite, (slot) =>
         respondWithReservation(header, slot, done, { parts }),
       );
     const joinSlot = this.#firstParts.open(flow);
@@ -74,7 +74,7 @@ export class LargeResponseDelivery {
    *
    * @param admitted Called once, possibly at once. The slot must be released.
    */
-  claimPassing(
+  acquireStreamingSlot(
     flow: FlowKey,
     isOfWrite: boolean,
     admitted: (slot: Pick<MemoryReservation, "release">) => void,
@@ -87,7 +87,7 @@ export class LargeResponseDelivery {
    *
    * @param granted Called once, possibly at once. The reservation must be released.
    */
-  claimWhole(flow: FlowKey, isOfWrite: boolean, bytes: number, granted: (reservation: MemoryReservation) => void): void {
+  reserveForJoining(flow: FlowKey, isOfWrite: boolean, bytes: number, granted: (reservation: MemoryReservation) => void): void {
     const usesWriteBudget = isOfWrite && bytes <= this.#joinedWrites.bytesMax && !this.budget.hasRoom(bytes, true);
     const reservation = (usesWriteBudget ? this.#joinedWrites : this.budget).open(flow);
     reservation.takeAll(bytes, () => granted(reservation));
@@ -115,7 +115,7 @@ export class LargeResponseDelivery {
     parts.next((first) => {
       if (first.kind === "lost") return done({ kind: "failed", failure: first.failure });
       if (!this.#mayJoin(parts, first.totalBytes, done)) return;
-      this.claimWhole(flow, parts.isOfWrite, header.length + first.totalBytes, (reservation) =>
+      this.reserveForJoining(flow, parts.isOfWrite, header.length + first.totalBytes, (reservation) =>
         joinParts(header, first, parts, (joined) => {
           if (joined instanceof Uint8Array) return respondWithReservation(joined, reservation, done);
           reservation.release();

@@ -44,7 +44,7 @@ import { queryRunHistory, queryKnownLeader, collectNotices, type PeerAccess } fr
 import type { Applicant } from "../healing/heal-messages";
 import { shownPeerUrls, type GivenNodeOptions } from "../options";
 import { connectToBroker } from "../startup/connect-to-broker";
-import { claimMember } from "../startup/member-claim";
+import { lockMemberId } from "../startup/member-claim";
 import { initialBackupLocation, stageInitialBackup } from "../startup/restore/initial-backup";
 import { judgeInitialBackup } from "../startup/restore/later-backups";
 import { recoverInPlace } from "./recover-in-place";
@@ -99,7 +99,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
       const id = givenIds?.memberId ?? initialMembers.find((initialMember) => initialMember.name === name)?.id;
       const access = this.#connections.get(undefined);
       if (error instanceof StartRefusedError && isSeparateNode && access !== undefined && id !== undefined)
-        await claimMember(id as MemberId, access);
+        await lockMemberId(id as MemberId, access);
       throw error;
     } finally {
       this.#backupTargetLister?.[Symbol.dispose]();

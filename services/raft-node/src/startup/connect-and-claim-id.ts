@@ -5,7 +5,7 @@ import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { Subjects, type NodeStatus } from "@quorate/wire";
 import type { NodeOptions } from "../options";
 import { connectToBroker, type BrokerConnectionOptions } from "./connect-to-broker";
-import { claimMember } from "./member-claim";
+import { lockMemberId } from "./member-claim";
 
 /** How long an orderly stop may wait for a new leader, in election timeouts. By then Raft has given the transfer up. */
 const TRANSFER_ELECTION_TIMEOUTS = 1;
@@ -39,7 +39,7 @@ export function handOverMs({ electionTimeoutMs }: NodeOptions): number {
  *
  * @throws As `connectToBroker` and `lockMemberId` do.
  */
-export async function connectAndClaimId(
+export async function connectAndLockId(
   options: NodeOptions,
   stack: AsyncDisposableStack,
   dependencies: ConnectDependencies,
@@ -54,7 +54,7 @@ export async function connectAndClaimId(
   const transport = stack.use(await connect(options, dependencies, { beforeMove: leaveGracefully }));
   const feedTransport = stack.use(await connect(options, dependencies, { purpose: "feed" }));
   const subjects = new Subjects(options.cluster);
-  const lock = await claimMember(options.memberId, { transport, subjects });
+  const lock = await lockMemberId(options.memberId, { transport, subjects });
   stack.defer(() => lock.unsubscribe());
   return { transport, feedTransport, subjects };
 }

@@ -8,7 +8,7 @@ import type { Subjects } from "@quorate/wire";
 const RESPONSE_TIMEOUT_MS = 1000;
 
 /** Another process runs under this member id. Together they would vote twice. */
-export class MemberClaimedError extends Error {
+export class MemberAlreadyRunningError extends Error {
   override readonly name = "MemberClaimedError";
   readonly code = "member-claimed";
 
@@ -25,14 +25,14 @@ export class MemberClaimedError extends Error {
  *
  * @throws {MemberClaimedError} another process answered.
  */
-export async function claimMember(
+export async function lockMemberId(
   memberId: MemberId,
   dependencies: { readonly transport: Transport; readonly subjects: Subjects },
 ): Promise<Subscription> {
   const { transport, subjects } = dependencies;
   const subject = subjects.claim(memberId);
   const holder = await requestOnce(transport, subject, new Uint8Array(0), RESPONSE_TIMEOUT_MS);
-  if (holder !== undefined) throw new MemberClaimedError(memberId, textOf(holder));
+  if (holder !== undefined) throw new MemberAlreadyRunningError(memberId, textOf(holder));
   return transport.subscribe(subject, ({ reply }) => {
     if (reply !== undefined) transport.publish(reply, utf8(`process ${process.pid} on ${hostname()}`));
   });

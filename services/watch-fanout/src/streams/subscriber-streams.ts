@@ -77,7 +77,7 @@ export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly permissions: WatchPermissions;
-  readonly quotas?: Pick<WatcherQuotas, "isOn" | "claim">;
+  readonly quotas?: Pick<WatcherQuotas, "isOn" | "reserve">;
   /** Default: watchers may take any memory. */
   readonly clientMemory?: ClientMemory | undefined;
   readonly publish: (subject: string, payload: Payload, headers?: Headers) => void;
@@ -464,7 +464,7 @@ export class SubscriberStreams {
     const user =
       forbidden === undefined && quotas?.isOn === true ? permissions.userOf(application) : undefined;
     if (user === undefined || ranges.length === 0) return done(forbidden);
-    quotas!.claim(user, ranges.length, (quota) => {
+    quotas!.reserve(user, ranges.length, (quota) => {
       const overQuota: Refusal | undefined = quota && {
         code: GrpcCode.RESOURCE_EXHAUSTED,
         text: quotaRefusalText(quota, ranges.length),

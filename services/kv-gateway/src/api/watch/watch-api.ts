@@ -49,7 +49,7 @@ export interface WatchApiDependencies {
   /** Returns the member id to put into response headers. */
   readonly answerAs: () => RespondAs;
   readonly newest: WatchStreamDependencies["newest"];
-  readonly quotas?: Pick<WatcherQuotas, "isOn" | "claim">;
+  readonly quotas?: Pick<WatcherQuotas, "isOn" | "reserve">;
   readonly clientMemory?: ClientMemory | undefined;
 }
 

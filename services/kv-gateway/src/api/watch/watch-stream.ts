@@ -92,7 +92,7 @@ export interface WatchStreamDependencies {
   readonly ended: () => void;
   /** The ranges that the client may watch. `undefined`: the gateway watches for itself, and no event reaches a client. */
   readonly watchable?: WatchableRanges | undefined;
-  readonly quotas?: Pick<WatcherQuotas, "isOn" | "claim"> | undefined;
+  readonly quotas?: Pick<WatcherQuotas, "isOn" | "reserve"> | undefined;
 }
 
 type CreateRequest = Extract<WatchRequest, { kind: "create" }>;
@@ -301,7 +301,7 @@ export class WatchStream {
     const user = quotas?.isOn === true ? watchable?.user() : undefined;
     if (user === undefined) return undefined;
     return (done) =>
-      quotas!.claim(user, 1, (refusal) => {
+      quotas!.reserve(user, 1, (refusal) => {
         if (refusal !== undefined) refused(refusal);
         done();
       });

@@ -30,7 +30,7 @@ export class BatchMemory {
   /** @param bufferedBytesMax Once the responses of one batch have this size, its further ranges fail with "too many requests". */
   constructor(
     readonly keptBytesMax: number,
-    readonly delivery: Pick<LargeResponseDelivery, "claimWhole" | "claimPassing">,
+    readonly delivery: Pick<LargeResponseDelivery, "reserveForJoining" | "acquireStreamingSlot">,
   ) {}
 
   get isFull(): boolean {
@@ -97,13 +97,13 @@ export class BatchResponseCollector {
     const flow = flowOfCall(this.context);
     const isOfWrite = unread.some((parts) => parts.isOfWrite);
     if (length > MESSAGE_BYTES_MAX) {
-      const acquireSlot: AcquireSlot = (admitted) => delivery.claimPassing(flow, isOfWrite, admitted);
+      const acquireSlot: AcquireSlot = (admitted) => delivery.acquireStreamingSlot(flow, isOfWrite, admitted);
       const stream = new BatchResponseStream(chunks, length, acquireSlot, () => this.#release());
       return this.done({ kind: "ok", bytes: EMPTY_BYTES, stream });
     }
     if (unread.length === 0) return this.#respondInOneMessage(undefined);
     const bytes = unread.reduce((sum, { totalBytes }) => sum + totalBytes, 0);
-    delivery.claimWhole(flow, isOfWrite, bytes, (reservation) => this.#readAll(() => this.#respondInOneMessage(reservation)));
+    delivery.reserveForJoining(flow, isOfWrite, bytes, (reservation) => this.#readAll(() => this.#respondInOneMessage(reservation)));
   }
 
   #chunks(): Chunk[] {
