@@ -116,11 +116,11 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
     });
   },
 
-  "rolling-restart": ({ installation }) => installation.restartInTurn(),
+  "rolling-restart": ({ installation }) => installation.rollingRestart(),
 
   async upgrade({ installation }) {
     installation.build = repositoryRoot;
-    await installation.restartInTurn(installation.units.filter(({ service }) => service !== "nats-server"));
+    await installation.rollingRestart(installation.units.filter(({ service }) => service !== "nats-server"));
   },
 
   async "stop-all"({ installation }) {

@@ -25,7 +25,7 @@ export async function rotateCertificates(scenario: Scenario): Promise<void> {
   }
   await checkReplaced(scenario, { tls: { ...clientPaths(profile.certificateOf(USER)), certFile, keyFile } });
   // Open connections never look at the new files. This makes every process open new ones.
-  await installation.restartInTurn(installation.brokers);
+  await installation.rollingRestart(installation.brokers);
 }
 
 export async function rotatePasswords(scenario: Scenario): Promise<void> {

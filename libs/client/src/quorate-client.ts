@@ -106,7 +106,7 @@ import { Session } from "./session/session";
 import { Markers } from "./transact/markers";
 import type { TransactDependencies } from "./transact/attempts";
 import { Contention } from "./transact/contention";
-import { KeyTurns } from "./transact/key-turns";
+import { KeyQueues } from "./transact/key-turns";
 import { transact, TRANSACT, type TransactOptions } from "./transact/transact";
 import type { Transaction } from "./transact/transaction-scope";
 import {
@@ -168,7 +168,7 @@ interface SharedParts {
   readonly sender: CallSender;
   readonly spans: ClientSpans;
   readonly markers: Markers;
-  readonly turns: KeyTurns;
+  readonly keyQueues: KeyQueues;
   readonly contention: Contention;
   readonly expiring: ExpiringLeases;
   readonly policy: CallPolicy;
@@ -928,7 +928,7 @@ export class QuorateClient implements AsyncDisposable {
       expiring: this.#shared.expiring,
       markers: this.#shared.markers,
       watchKey: (key, options) => this.#root.watch(exactly(key), options),
-      turns: this.#shared.turns,
+      keyQueues: this.#shared.keyQueues,
       contention: this.#shared.contention,
       // A worker has taken its jobs already, so it bypasses admission control and doesn't wait behind new work.
       admission: this.#marginOf === undefined ? this.#shared.policy.admission : undefined,
@@ -1119,7 +1119,7 @@ export class QuorateClient implements AsyncDisposable {
         () => login?.user,
         (task) => spans.inBackground(task),
       ),
-      turns: new KeyTurns(this.#scheduler),
+      keyQueues: new KeyQueues(this.#scheduler),
       contention: new Contention(this.#clock),
       expiring: new ExpiringLeases(
         (ttlSeconds, id) => this.grantLease(ttlSeconds, { id }),

@@ -1,8 +1,8 @@
-import { WorkTurns } from "./work-turns";
+import { FairScheduler } from "./work-turns";
 
 function start(waitingCostMax = Infinity) {
   const posted: (() => void)[] = [];
-  const turns = new WorkTurns({ turnCost: 64, waitingCostMax }, { post: (task) => void posted.push(task) });
+  const turns = new FairScheduler({ costPerTurn: 64, waitingCostMax }, { post: (task) => void posted.push(task) });
   const [served, refused] = [[] as string[], [] as string[]];
   const ask = (client: string, { cost = 1, mayRefuse = false } = {}) =>
     turns.add([client], {

@@ -1,9 +1,9 @@
 import type { Scheduler } from "@quorate/base";
 import { FairQueue, type FlowPath } from "./fair-queue";
 
-export interface WorkTurnsOptions {
+export interface FairSchedulerOptions {
   /** The cost of the work that is done in one turn of the event loop. */
-  readonly turnCost: number;
+  readonly costPerTurn: number;
   /** The limit for the total cost of waiting work. Default: no limit. */
   readonly waitingCostMax?: number;
 }
@@ -17,16 +17,16 @@ export interface Work {
 }
 
 /** Shares the CPU time of one thread fairly among clients. It runs a limited amount of work in each turn of the event loop, so the thread serves other requests in between. */
-export class WorkTurns {
+export class FairScheduler {
   readonly #waiting = new FairQueue<Work>();
   #remainingBudget: number;
   #isTurnPosted = false;
 
   constructor(
-    private readonly options: WorkTurnsOptions,
+    private readonly options: FairSchedulerOptions,
     private readonly scheduler: Scheduler,
   ) {
-    this.#remainingBudget = options.turnCost;
+    this.#remainingBudget = options.costPerTurn;
   }
 
   /**
@@ -63,7 +63,7 @@ export class WorkTurns {
 
   #runTurn(): void {
     this.#isTurnPosted = false;
-    this.#remainingBudget = this.options.turnCost;
+    this.#remainingBudget = this.options.costPerTurn;
     for (let next = this.#waiting.next; next !== undefined; next = this.#waiting.next) {
       if (this.#remainingBudget <= 0) return this.#postTurn();
       this.#remainingBudget -= next.cost;

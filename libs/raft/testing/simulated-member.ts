@@ -84,7 +84,7 @@ export class SimulatedMember {
     this.disk.incarnation += 1;
     const dependencies = { prng: this.#dependencies.prng, chainHash: crcChainHash };
     this.#raft = new Raft(this.#options, this.disk.start(this.#options.tailMax), dependencies);
-    this.turn();
+    this.runEffects();
   }
 
   /** @param applied The applied index that the state machine has after the restart. */
@@ -118,10 +118,10 @@ export class SimulatedMember {
   /** Steps all `inputs` in one turn. */
   step(...inputs: readonly RaftInput[]): void {
     for (const input of inputs) this.raft.step(input);
-    this.turn();
+    this.runEffects();
   }
 
-  turn(): void {
+  runEffects(): void {
     for (const effect of this.raft.takeEffects()) {
       this.#dependencies.observe(effect);
       if (effect.kind === "persist") this.writes.push(effect);

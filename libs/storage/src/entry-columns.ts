@@ -9,19 +9,19 @@ export type EntryColumn = "log" | "default";
 export const ENTRY_COLUMNS: readonly EntryColumn[] = ["log", "default"];
 
 /** Says which column is active: entries from index `from` on are in `column`, and earlier ones in the other. */
-export interface ColumnTurn {
+export interface ActiveColumn {
   readonly from: number;
   readonly column: EntryColumn;
 }
 
 /** The active column of a new log. */
-export const FIRST_TURN: ColumnTurn = { from: 0, column: "log" };
+export const INITIAL_ACTIVE_COLUMN: ActiveColumn = { from: 0, column: "log" };
 
 export function otherColumn(column: EntryColumn): EntryColumn {
   return column === "log" ? "default" : "log";
 }
 
-export function columnOf({ from, column }: ColumnTurn, index: number): EntryColumn {
+export function columnOf({ from, column }: ActiveColumn, index: number): EntryColumn {
   return index >= from ? column : otherColumn(column);
 }
 
@@ -33,7 +33,7 @@ export interface ColumnSpan {
 }
 
 /** Where the entries from `from` to `to` are, in ascending order. */
-export function spansOf(active: ColumnTurn, from: number, to: number): readonly ColumnSpan[] {
+export function spansOf(active: ActiveColumn, from: number, to: number): readonly ColumnSpan[] {
   return [
     { column: otherColumn(active.column), from, to: Math.min(to, active.from - 1) },
     { column: active.column, from: Math.max(from, active.from), to },

@@ -10,7 +10,7 @@ import type {
   SnapshotHead,
   Term,
 } from "@quorate/raft";
-import { FIRST_TURN, columnOf, otherColumn } from "./entry-columns";
+import { INITIAL_ACTIVE_COLUMN, columnOf, otherColumn } from "./entry-columns";
 import { EmptyLogError, StorageIdentityError } from "./errors";
 import type { KeyValueBatch, KeyValueStore } from "./key-value-store";
 import { LogReader, type LogReaderOptions } from "./log-reader";
@@ -24,7 +24,7 @@ import {
   META_KEYS,
   numbersRow,
   termRunKey,
-  turnRow,
+  encodeActiveColumnRow,
   type LogColumn,
 } from "./log-rows";
 import type {
@@ -112,7 +112,7 @@ export class KeyValueLogStorage implements LogStorage {
     batch.put("meta", META_KEYS.hardState, hardStateRow(META_KEYS.hardState, hardState));
     batch.put("meta", META_KEYS.incarnation, numbersRow(META_KEYS.incarnation, [0]));
     batch.put("meta", META_KEYS.identity, identityRow(META_KEYS.identity, identity, LOG_FORMAT));
-    batch.put("meta", META_KEYS.turn, turnRow(META_KEYS.turn, FIRST_TURN));
+    batch.put("meta", META_KEYS.turn, encodeActiveColumnRow(META_KEYS.turn, INITIAL_ACTIVE_COLUMN));
     batch.write({ sync: true });
     return KeyValueLogStorage.open(options, store);
   }
@@ -206,7 +206,7 @@ export class KeyValueLogStorage implements LogStorage {
       invariant(this.#batch.size === 0, "a compaction step has its own batch");
       const [last] = this.#reader.entries(target, target, 1);
       this.#removeUpTo({ ...last!, configuration });
-      const { from, column } = this.#reader.turn;
+      const { from, column } = this.#reader.activeColumn;
       const emptiedColumn = target >= from - 1 && otherColumn(column);
       if (emptiedColumn) this.#switchColumn(this.#batch);
       this.#batch.write({ sync: true });
@@ -244,9 +244,9 @@ export class KeyValueLogStorage implements LogStorage {
 
   /** New entries go to the other column from now on. */
   #switchColumn(batch: KeyValueBatch<LogColumn>): void {
-    const active = { from: this.#lastIndex + 1, column: otherColumn(this.#reader.turn.column) };
-    batch.put("meta", META_KEYS.turn, turnRow(META_KEYS.turn, active));
-    this.#reader.turn = active;
+    const active = { from: this.#lastIndex + 1, column: otherColumn(this.#reader.activeColumn.column) };
+    batch.put("meta", META_KEYS.turn, encodeActiveColumnRow(META_KEYS.turn, active));
+    this.#reader.activeColumn = active;
   }
 
   /** Stores the new beginning of the log. */
@@ -265,7 +265,7 @@ export class KeyValueLogStorage implements LogStorage {
   #truncate(from: LogIndex): void {
     invariant(from > this.#compacted.index, "only entries after the compacted one are dropped", { from });
     for (let index = from as number; index <= this.#lastIndex; index += 1)
-      this.#batch.del(columnOf(this.#reader.turn, index), entryKey(index));
+      this.#batch.del(columnOf(this.#reader.activeColumn, index), entryKey(index));
     if (from > this.#lastIndex) return;
     this.#lastIndex = from - 1;
     this.#lastChain = undefined;
@@ -284,7 +284,7 @@ export class KeyValueLogStorage implements LogStorage {
     invariant(entry.term >= lastTerm, "terms never fall along the log", { term: entry.term, lastTerm });
     const key = entryKey(entry.index);
     this.#batch.put(
-      columnOf(this.#reader.turn, entry.index),
+      columnOf(this.#reader.activeColumn, entry.index),
       key,
       entryRow(key, entry, (scratchRow ??= new Uint8Array(SCRATCH_ROW_BYTES))),
     );

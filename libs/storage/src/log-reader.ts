@@ -1,5 +1,5 @@
 import type { Entry, EntryId, LogIndex, Term } from "@quorate/raft";
-import { type ColumnTurn, ENTRY_COLUMNS, FIRST_TURN, spansOf } from "./entry-columns";
+import { type ActiveColumn, ENTRY_COLUMNS, INITIAL_ACTIVE_COLUMN, spansOf } from "./entry-columns";
 import { StorageCorruptionError, StorageFormatError } from "./errors";
 import type { KeyValueStore } from "./key-value-store";
 import {
@@ -13,7 +13,7 @@ import {
   numbersOf,
   TERM_RUN_RANGE,
   termRunOf,
-  turnOf,
+  decodeActiveColumnRow,
   type LogColumn,
 } from "./log-rows";
 import type { LogIdentity, LogStart } from "./log-storage";
@@ -32,7 +32,7 @@ export class LogReader {
   readonly #options: LogReaderOptions;
   readonly #store: KeyValueStore<LogColumn>;
   /** The active column. Whoever changes it in the store must also change it here. */
-  turn: ColumnTurn = FIRST_TURN;
+  activeColumn: ActiveColumn = INITIAL_ACTIVE_COLUMN;
 
   constructor(options: LogReaderOptions, store: KeyValueStore<LogColumn>) {
     this.#options = options;
@@ -63,7 +63,7 @@ export class LogReader {
 
   /** Reads all that a start needs. The incarnation in the result is the next one, and the caller must store it. */
   start(identity: LogIdentity): LogStart {
-    this.turn = this.#readMeta("turn", turnOf);
+    this.activeColumn = this.#readMeta("turn", decodeActiveColumnRow);
     const [incarnation = 0] = this.#readMeta("incarnation", (key, row) => numbersOf(key, row, 1));
     const [term = 0, index = 0, compactedChain = 0] = this.#readMeta("compacted", (key, row) =>
       numbersOf(key, row, 3),
@@ -88,7 +88,7 @@ export class LogReader {
   entries(from: LogIndex, to: LogIndex, bytesMax: number): Entry[] {
     const entries: Entry[] = [];
     let bytes = 0;
-    for (const span of spansOf(this.turn, from, to)) {
+    for (const span of spansOf(this.activeColumn, from, to)) {
       const first = entryKey(span.from);
       const end = entryKey(span.to + 1);
       using rows = this.#store.scan(span.column, first, end, { expect: span.to - span.from + 1 });
@@ -135,7 +135,7 @@ export class LogReader {
 
   /** All entries after `compacted`. Removed entries may still be in the columns. */
   *#entriesNewestFirst(compacted: EntryId): Generator<Entry> {
-    const spans = spansOf(this.turn, compacted.index + 1, Number.MAX_SAFE_INTEGER - 1);
+    const spans = spansOf(this.activeColumn, compacted.index + 1, Number.MAX_SAFE_INTEGER - 1);
     for (const { column, from, to } of spans.toReversed()) {
       using rows = this.#store.scan(column, entryKey(from), entryKey(to + 1), { reverse: true });
       for (let row = rows.next(); row !== undefined; row = rows.next()) yield this.#decodeEntry(row.key, row.value);

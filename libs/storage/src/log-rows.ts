@@ -20,7 +20,7 @@ import type {
   MemberId,
   Term,
 } from "@quorate/raft";
-import { ENTRY_COLUMNS, type ColumnTurn, type EntryColumn } from "./entry-columns";
+import { ENTRY_COLUMNS, type ActiveColumn, type EntryColumn } from "./entry-columns";
 import type { LogIdentity } from "./log-storage";
 
 export type LogColumn = EntryColumn | "meta";
@@ -127,11 +127,11 @@ export function numbersOf(key: Uint8Array, row: Uint8Array, count: number): read
   return Array.from({ length: count }, (_, position) => readUint64(body, 8 * position));
 }
 
-export function turnRow(key: Uint8Array, { from, column }: ColumnTurn): Uint8Array {
+export function encodeActiveColumnRow(key: Uint8Array, { from, column }: ActiveColumn): Uint8Array {
   return numbersRow(key, [from, ENTRY_COLUMNS.indexOf(column)]);
 }
 
-export function turnOf(key: Uint8Array, row: Uint8Array): ColumnTurn | undefined {
+export function decodeActiveColumnRow(key: Uint8Array, row: Uint8Array): ActiveColumn | undefined {
   const [from = 0, columnNumber = 0] = numbersOf(key, row, 2) ?? [0, -1];
   const column = ENTRY_COLUMNS[columnNumber];
   return column && { from, column };

@@ -12,7 +12,7 @@ const OLDEST_PATH: FlowPath = ["oldest", "", ""];
  *
  * A read serves all watchers that it reaches. So half of the work goes to the oldest watcher of all: if many clients are behind, one pass collects them, and they don't each read the same history.
  */
-export class CatchUpTurns {
+export class CatchUpScheduler {
   readonly #queue = new FairQueue<string>();
   readonly #tickets = new Map<string, { readonly ticket: Ticket<string>; readonly path: FlowPath }>();
   #chosenFlow: string | undefined;

@@ -2,7 +2,7 @@ import { FairQueue, type Ticket } from "@quorate/fair";
 import type { HubStream } from "./watcher";
 
 /** Schedules the streams that have items to deliver. All streams share an event until its delivery is encoded, so one large value could become hundreds of copies at once. Therefore large deliveries go through a fair queue by client, and only small ones leave at once. */
-export class DeliveryTurns {
+export class DeliveryScheduler {
   readonly #smallDeliveries = new Set<HubStream>();
   readonly #largeDeliveries = new FairQueue<HubStream>();
   readonly #tickets = new Map<HubStream, Ticket<HubStream>>();

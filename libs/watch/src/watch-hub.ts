@@ -28,8 +28,8 @@
  */
 import { assertNever, invariant } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
-import { CatchUpTurns } from "./catch-up-turns";
-import { DeliveryTurns } from "./delivery-turns";
+import { CatchUpScheduler } from "./catch-up-turns";
+import { DeliveryScheduler } from "./delivery-turns";
 import { coveredBy, rangesToRead } from "./history-ranges";
 import { KeyPrefixes } from "./key-prefixes";
 import { MatchedWatchers } from "./matched-watchers";
@@ -107,7 +107,7 @@ export class WatchHub {
   readonly #synced = new WatcherIndex<Watcher>();
   /** Streams with unsynced watchers. */
   readonly #lagging = new Set<HubStream>();
-  readonly #pending: DeliveryTurns;
+  readonly #pending: DeliveryScheduler;
   readonly #window: EventWindow;
   /** The watchers that need previous key-values. The window has these values from the revision `#previousFrom` on. */
   readonly #prevKvWatchers = new Set<Watcher>();
@@ -122,8 +122,8 @@ export class WatchHub {
   readonly #replayDue = new Set<HubStream>();
   /** The work spent on replaying the window since the last `takeDeliveries`, counted in events. */
   #replayedEvents = 0;
-  readonly #windowScheduler = new CatchUpTurns();
-  readonly #historyScheduler = new CatchUpTurns();
+  readonly #windowScheduler = new CatchUpScheduler();
+  readonly #historyScheduler = new CatchUpScheduler();
   /** The newest revision that a subscriber has seen. Watchers may wait until the feed reaches it. */
   #highestSeen = 0 as Revision;
 
@@ -134,7 +134,7 @@ export class WatchHub {
     /** Is notified when streams and watchers allocate or free memory. */
     private readonly memory?: { count(flow: StreamFlow, bytes: number): void },
   ) {
-    this.#pending = new DeliveryTurns(options.smallDeliveryBytesMax);
+    this.#pending = new DeliveryScheduler(options.smallDeliveryBytesMax);
     this.#window = new EventWindow(options.windowBytesMax, start.revision);
     this.#compactRevision = this.#passedCompaction = start.compactRevision;
   }
@@ -162,7 +162,7 @@ export class WatchHub {
     return this.#replayDue.size > 0;
   }
 
-  get deliveryTurns(): Readonly<Pick<DeliveryTurns, "hasLarge" | "takenBytes">> {
+  get deliveryScheduler(): Readonly<Pick<DeliveryScheduler, "hasLarge" | "takenBytes">> {
     return this.#pending;
   }
 

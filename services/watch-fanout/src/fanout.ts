@@ -1,5 +1,5 @@
 import { type Clock, EMPTY_BYTES, Mailbox, type Scheduler, type Timer, everyBeat } from "@quorate/base";
-import { WorkTurns } from "@quorate/fair";
+import { FairScheduler } from "@quorate/fair";
 import type { NamedWatchers } from "@quorate/inspection";
 import { NO_PRESSURE, type ClientMemory, type MemoryPressure } from "@quorate/memory";
 import type { Revision } from "@quorate/mvcc";
@@ -125,7 +125,7 @@ const EVENT_WINDOW_BYTES = 4 * 1024 * 1024;
 const PUBLISHER_LEASE_MS = 3000;
 /** The fixed cost of an application's request, in addition to its bytes. That is about the memory which it takes while it waits. */
 const REQUEST_COST = 1024;
-const APPLICATION_SCHEDULER_OPTIONS = { turnCost: 256 * REQUEST_COST, waitingCostMax: 16 * 1024 * REQUEST_COST };
+const APPLICATION_SCHEDULER_OPTIONS = { costPerTurn: 256 * REQUEST_COST, waitingCostMax: 16 * 1024 * REQUEST_COST };
 /** The capacity of the mailbox: far more messages than arrive in one turn. Those of applications wait in the fair scheduler before they enter it. */
 const MAILBOX_CAPACITY = 1_000_000;
 const MESSAGES_PER_TURN_MAX = 1024;
@@ -136,7 +136,7 @@ const NO_RESPONDERS_TIMEOUT_MS = 1000;
 export class Fanout {
   readonly #actor: FanoutActor;
   readonly #mailbox: Mailbox<FanoutMessage>;
-  readonly #applicationScheduler: WorkTurns;
+  readonly #applicationScheduler: FairScheduler;
   readonly #follower: FeedFollower;
   readonly #history: HistoryReader;
   readonly #revisionReader: RevisionReader;
@@ -200,7 +200,7 @@ export class Fanout {
       { name: "watch-fanout", capacity: MAILBOX_CAPACITY, turnMax: MESSAGES_PER_TURN_MAX },
       { actor: this.#actor, scheduler },
     );
-    this.#applicationScheduler = new WorkTurns(APPLICATION_SCHEDULER_OPTIONS, scheduler);
+    this.#applicationScheduler = new FairScheduler(APPLICATION_SCHEDULER_OPTIONS, scheduler);
     this.#follower = new FeedFollower({
       transport: feedTransport,
       subjects,

@@ -132,7 +132,7 @@ export abstract class Installation implements OperatedCluster {
     await Promise.all(machines.map(stop));
   }
 
-  async restartInTurn(units = this.units): Promise<void> {
+  async rollingRestart(units = this.units): Promise<void> {
     for (const unit of units) {
       await unit.stop();
       unit.start();

@@ -32,7 +32,7 @@ export interface RoundOptions extends JudgedOptions {
   readonly faults: readonly Fault[];
   readonly topology: Topology;
   readonly faultMsMax: number;
-  readonly inTurn?: boolean;
+  readonly isSequential?: boolean;
 }
 
 /** What a round's faults can use while they run. */
@@ -80,7 +80,7 @@ const FAULT_FREE_WITHIN_MS = 60_000;
  * @param onProgress Called with a line of text for each step.
  */
 export function runRound(options: RoundOptions, onProgress: (line: string) => void): Promise<RoundReport> {
-  const { seed, faults, faultMsMax, inTurn: isSequential = false } = options;
+  const { seed, faults, faultMsMax, isSequential = false } = options;
   return judgeRound<Fault>(options, onProgress, async () => {
     const cluster = await LinkedCluster.start({
       ...{ ...options.topology, gateways: GATEWAYS, fanouts: FANOUTS },
@@ -92,7 +92,7 @@ export function runRound(options: RoundOptions, onProgress: (line: string) => vo
       cluster,
       play: ({ history, loads, onProgress: record }) => {
         const context: Scene = { cluster, prng: seededPrng(seed), compact: () => history.compact() };
-        const schedule = { faults, durationMs: options.seconds * 1000, faultMsMax, inTurn: isSequential };
+        const schedule = { faults, durationMs: options.seconds * 1000, faultMsMax, isSequential };
         return runSchedule(schedule, context, { onProgress: record, whole: () => loads.renew() });
       },
       exitViolations: (faultCounts) => exitViolations(cluster, faultCounts),

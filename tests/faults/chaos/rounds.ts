@@ -62,7 +62,7 @@ export function declareRounds(names: readonly RoundName[]): void {
         {
           ...{ seed, workloads, faults: possibleHere, faultMsMax: FAULT_MS_MAX, topology: THREE_OF_EACH },
           seconds: 0,
-          inTurn: true,
+          isSequential: true,
           command: `QUORATE_SEED=${seed} npm run test:all -- --selectProjects tests/faults/chaos -t "${what}"`,
         },
         () => undefined,

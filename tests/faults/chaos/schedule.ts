@@ -11,7 +11,7 @@ export interface ScheduleOptions {
   /** The longest fault, in milliseconds. */
   readonly faultMsMax: number;
   /** If true, each fault runs once and alone. Otherwise faults are chosen at random, and may overlap. */
-  readonly inTurn?: boolean;
+  readonly isSequential?: boolean;
 }
 
 export interface ScheduleEvents {
@@ -46,10 +46,10 @@ export async function runSchedule(
   const pendingFaults = [...options.faults];
   for (
     let period = 1;
-    performance.now() < until || (options.inTurn === true && pendingFaults.length > 0);
+    performance.now() < until || (options.isSequential === true && pendingFaults.length > 0);
     period += 1
   ) {
-    const chosen = options.inTurn === true ? pendingFaults.splice(0, 1) : chooseFaults(context, options.faults);
+    const chosen = options.isSequential === true ? pendingFaults.splice(0, 1) : chooseFaults(context, options.faults);
     const faultMs = randomInteger(prng, FAULT_MS_MIN, options.faultMsMax);
     if (chosen.length === 0) {
       events.onProgress(`period ${period}: nothing for ${faultMs} ms`);

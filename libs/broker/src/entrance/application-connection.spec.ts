@@ -53,7 +53,7 @@ function entrance({ hasTurns = false, isShort = false } = {}) {
   return {
     clock,
     incomplete: new IncompleteRequests({ bytesMax: hasTurns ? Infinity : 250_000, timeoutMs: 30_000 }, clock),
-    turns: hasTurns ? new LargeRequests(100_000, clock) : undefined,
+    largeRequests: hasTurns ? new LargeRequests(100_000, clock) : undefined,
     unread: new UnreadMessages(500_000, { ...NO_PRESSURE, isShort }, clock, () => undefined),
     metBug: jest.fn(),
   };

@@ -116,7 +116,7 @@ export class ApplicationConnection {
     private readonly options: ApplicationConnectionOptions,
     private readonly dependencies: ApplicationConnectionDependencies,
   ) {
-    const { client, broker, clock, metBug, incomplete, turns, unread } = dependencies;
+    const { client, broker, clock, metBug, incomplete, largeRequests: turns, unread } = dependencies;
     this.#inboxPrefix = options.inboxPrefix;
     this.#brokerKeepaliveAt = clock.now();
     this.#pongs = new StandInPongs(client, clock);
@@ -135,7 +135,7 @@ export class ApplicationConnection {
       wrote: () => unread.recordWrite(client),
     });
     const onRefused = (why: "too-late" | "too-many"): void => this.#refuse(why);
-    this.#upload = new Upload(options.address, { incomplete, turns, pipe: this.#toBroker, refused: onRefused });
+    this.#upload = new Upload(options.address, { incomplete, largeRequests: turns, pipe: this.#toBroker, refused: onRefused });
     unread.register(client, (subject) => this.#findInboxSid(subject) !== undefined);
     client.on("drain", () => unread.forget(client));
     client.once("close", () => {

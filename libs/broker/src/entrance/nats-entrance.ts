@@ -72,7 +72,7 @@ export class NatsEntrance {
       clock: systemClock,
       scheduler: systemScheduler,
       incomplete: incompleteRequests(),
-      turns:
+      largeRequests:
         largeRequestBytes === undefined
           ? undefined
           : new LargeRequests(largeRequestBytes, systemClock, memory),

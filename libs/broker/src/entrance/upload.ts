@@ -10,7 +10,7 @@ export interface UploadLimits {
   /** Set if the client shares the limits for incomplete requests. */
   readonly incomplete: IncompleteRequests | undefined;
   /** Limits how many large messages are read at once. Without it, no message waits. */
-  readonly turns?: LargeRequests | undefined;
+  readonly largeRequests?: LargeRequests | undefined;
 }
 
 export interface UploadDependencies extends UploadLimits {
@@ -43,7 +43,7 @@ export class Upload implements IncompleteRequest, LargeRequest {
   }
 
   begin(bytes: number): void {
-    const { turns: largeRequests, pipe } = this.dependencies;
+    const { largeRequests, pipe } = this.dependencies;
     this.#isRefused = false;
     if (largeRequests === undefined || bytes <= UNTHROTTLED_BYTES_MAX) return;
     this.#isWaiting = true;
@@ -89,6 +89,6 @@ export class Upload implements IncompleteRequest, LargeRequest {
     }
     if (!this.#isLarge) return;
     this.#isLarge = false;
-    this.dependencies.turns?.leave(this);
+    this.dependencies.largeRequests?.leave(this);
   }
 }

@@ -3,7 +3,7 @@
  *
  * A released job keeps its position and its attempts, so a worker that always takes the first ready job could cycle among a few released ones forever. Moving them to the end would change their ids, which define their position. So the worker alternates instead: after a job is released a second time, it takes one job that it has never released. Then it continues after the job that it released last.
  */
-export class ReleasedTurns {
+export class StarvationGuard {
   /** The highest id that was released. */
   #highestReleasedId = "";
   #isNewJobDue = false;

@@ -17,7 +17,7 @@ import { waitForResume } from "./pause-watch";
 import type { QueueContext } from "./queue-context";
 import { countOf, CRASH_SUSPECT, foundIn, keysRead, rangeOperation, type ReadyJob } from "./queue-keys";
 import { ReadyWatch, type ReadyJobs } from "./ready-watch";
-import { ReleasedTurns } from "./released-turns";
+import { StarvationGuard } from "./released-turns";
 import { RoundSize } from "./round-size";
 import { takeJob } from "./take-job";
 import { WorkerLease } from "./worker-lease";
@@ -69,7 +69,7 @@ export class Takers {
   readonly #offers: OfferedJobs;
   readonly #batchSize = new RoundSize();
   #contendedRoundsLeft = 0;
-  readonly #starvationGuard = new ReleasedTurns();
+  readonly #starvationGuard = new StarvationGuard();
   /** When the cluster was last out of reach. */
   #outageAt = -Infinity;
   /** The end of the grace period after an outage, during which abandoned jobs are not requeued. */

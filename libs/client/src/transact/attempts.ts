@@ -19,7 +19,7 @@ import {
   type PlanOf,
 } from "./commit-with-known-outcome";
 import type { Contention } from "./contention";
-import type { KeyTurns, Turn } from "./key-turns";
+import type { KeyQueues, KeyTicket } from "./key-turns";
 import { Reservation, type ReservationKeys } from "./reservation";
 import { Forecast, SentWrite } from "./sent-write";
 import type { Sharing } from "./shared-commits";
@@ -34,7 +34,7 @@ export interface TransactDependencies extends CommitDependencies {
   readonly keys: KeySpace;
   /** @throws {QuorateError} CANCELLED: `client` was closed. */
   readonly mustBeOpen: () => void;
-  readonly turns: KeyTurns;
+  readonly keyQueues: KeyQueues;
   readonly contention: Contention;
   readonly expiring: Pick<ExpiringLeases, "leaseFor" | "forget">;
   /** Default: every transaction begins at once. */
@@ -59,7 +59,7 @@ type AttemptResult<T> =
 
 interface AttemptOptions {
   readonly signal: AbortSignal | undefined;
-  readonly turn: Turn;
+  readonly ticket: KeyTicket;
   readonly sharing: Sharing | undefined;
   /** A call with `attemptsMax` has no attempt to spare, so it backs off after each loss. */
   readonly hasAttemptsMax: boolean;
@@ -107,8 +107,8 @@ export class Attempts<T> {
    * @param isLast The last attempt ignores reservations: it fails only if something has changed.
    */
   async next(isLast: boolean): Promise<AttemptResult<T>> {
-    const { turns: keyQueues, clock } = this.dependencies;
-    const { signal, turn: ticket } = this.options;
+    const { keyQueues, clock } = this.dependencies;
+    const { signal, ticket } = this.options;
     this.#attemptCount += 1;
     for (;;) {
       this.#speculation = undefined;
@@ -197,7 +197,7 @@ export class Attempts<T> {
 
   #startFunctionTimer(): void {
     const { clock } = this.dependencies;
-    const { turn: ticket } = this.options;
+    const { ticket } = this.options;
     this.#startedAt = clock.now();
     if (!ticket.isQueued) return;
     this.#headOfQueueTimer = clock.setTimer(HEAD_OF_QUEUE_MS_MAX + 2 * this.#functionMs, () => ticket.pass());
@@ -215,7 +215,7 @@ export class Attempts<T> {
       return this.#read(range, scope.header!.revision, limit);
     }
     if (revision !== 0 || this.#attemptCount > 1 || scope.isOver) return this.#read(range, revision, limit);
-    const { turns: keyQueues } = this.dependencies;
+    const { keyQueues } = this.dependencies;
     const key = this.#rangeId(range);
     if (!keyQueues.isBusy(key)) {
       const result = await this.#read(range, revision, limit);
@@ -224,7 +224,7 @@ export class Attempts<T> {
       if (!keyQueues.isBusy(key) || scope.isOver) return result;
     }
     this.#headOfQueueTimer?.cancel();
-    const inFlightWrite = await this.options.turn.waitToRead(key);
+    const inFlightWrite = await this.options.ticket.waitToRead(key);
     if (scope.isOver) return this.#read(range, revision, limit);
     this.#startFunctionTimer();
     if (inFlightWrite === undefined) return this.#read(range, revision, limit);
@@ -235,7 +235,7 @@ export class Attempts<T> {
   async #read(range: KeyRange, revision: number, limit: number): Promise<RangeResult> {
     const { root, clock, mustBeOpen } = this.dependencies;
     mustBeOpen();
-    const { signal, turn: ticket } = this.options;
+    const { signal, ticket } = this.options;
     // The read gets the call's whole remaining time: on a slow link a large range takes long, and only the caller knows what is too long.
     const attempt = (attempts: number): Promise<RangeResult> =>
       root.range(range, {
@@ -264,7 +264,7 @@ export class Attempts<T> {
     const speculation = this.#speculation;
     const isPipelined = speculation !== undefined && keys.changed.length === 1 && keys.changed[0] === speculation.line;
     if (speculation !== undefined && !isPipelined && !(await this.#confirm(scope, speculation))) return undefined;
-    const othersWentFirst = !isPipelined && (await this.options.turn.waitToWrite(keys.changed));
+    const othersWentFirst = !isPipelined && (await this.options.ticket.waitToWrite(keys.changed));
     // Attach leases only at the head of the queue. Otherwise the other calls on the key would all read it while this one waits for a grant.
     if (scope.hasExpiries)
       await untilAborted(
@@ -284,7 +284,7 @@ export class Attempts<T> {
     if (isPipelined) return undefined;
     if (decision.kind !== "answered")
       return { kind: "conflict", pauseMs: this.#failurePauseMs(), keys: scope.keysRead };
-    for (const key of keys.changed) this.dependencies.turns.slowDown(key, 1);
+    for (const key of keys.changed) this.dependencies.keyQueues.slowDown(key, 1);
     const reservedMs = this.#reservation?.failed(decision.result) ?? 0;
     if (reservedMs > 0) contention.isLow = false;
     // Without a read, only an assumed condition can have failed, and no pause helps with that.
@@ -320,7 +320,7 @@ export class Attempts<T> {
     ranges: readonly KeyRange[],
   ): Promise<Decision> {
     const reservation = this.#reservation;
-    const { signal, turn: ticket } = this.options;
+    const { signal, ticket } = this.options;
     // A call that lost although it held a reservation is losing to plain writes, which ignore reservations. It must not keep the others waiting again.
     const reserves = this.#conflictCount >= CONFLICT_BACKOFF_COMMITS.length && reservation?.isHeld === false;
     const reserveMs = reserves ? 2 * (this.#functionMs + this.#commitMs) : undefined;
@@ -364,7 +364,7 @@ export class Attempts<T> {
     contention.isLow = false;
     const commits = CONFLICT_BACKOFF_COMMITS[this.#backoffCount] ?? CONFLICT_BACKOFF_COMMITS.at(-1)!;
     this.#backoffCount += 1;
-    const remainingMs = this.options.turn.end - this.dependencies.clock.now();
+    const remainingMs = this.options.ticket.end - this.dependencies.clock.now();
     return Math.max(0, Math.min(commits * this.#commitMs, CONFLICT_BACKOFF_MS_MAX, remainingMs / 4)) * this.#jitter();
   }
 

@@ -31,7 +31,7 @@ const WINDOW_MAX = 128;
  *
  * The queues only save attempts: the cluster still compares what each call has read. So a call may always proceed out of order. A call joins all its queues at once, so two calls never deadlock. A call that waits to read may also proceed when all calls before it have sent their commits: see `speculative-read.ts`.
  */
-export class KeyTurns {
+export class KeyQueues {
   readonly #queues = new Map<string, KeyQueue>();
   /** The keys whose values have arrived in this turn of the event loop. */
   readonly #justRead = new Set<string>();
@@ -110,7 +110,7 @@ export class KeyTurns {
   }
 }
 
-export interface TurnOptions {
+export interface KeyTicketOptions {
   /** After this time the call stops waiting, and proceeds out of order. */
   readonly timeoutMs: number;
   /** The upper bound of the total wait. `timeoutMs` restarts with each write of a call that is ahead of this one. */
@@ -123,14 +123,14 @@ export interface TurnOptions {
 }
 
 /** One call's position in the queues of its keys. Disposing of it lets the next call proceed. */
-export class Turn implements Disposable {
+export class KeyTicket implements Disposable {
   readonly #waiter: KeyWaiter;
   readonly #deadlineMax: number;
   #deadline: number;
 
   constructor(
-    private readonly options: TurnOptions,
-    private readonly dependencies: { readonly turns: KeyTurns; readonly clock: Clock },
+    private readonly options: KeyTicketOptions,
+    private readonly dependencies: { readonly keyQueues: KeyQueues; readonly clock: Clock },
   ) {
     const { mayFollow: maySpeculate } = options;
     this.#waiter = { keys: new Set(), isReader: false, sent: undefined, mayFollow: maySpeculate, wake: () => {} };
@@ -155,7 +155,7 @@ export class Turn implements Disposable {
    * @throws {QuorateError} CANCELLED
    */
   async waitToRead(key: string): Promise<SentWrite | undefined> {
-    const { turns: keyQueues } = this.dependencies;
+    const { keyQueues } = this.dependencies;
     const waiter = this.#waiter;
     this.#leaveAllBut([key]);
     waiter.isReader = true;
@@ -173,7 +173,7 @@ export class Turn implements Disposable {
   sent(key: string, write: SentWrite | undefined): void {
     this.#waiter.sent = write;
     this.#waiter.isReader = false;
-    this.dependencies.turns.advance(key);
+    this.dependencies.keyQueues.advance(key);
   }
 
   /**
@@ -183,7 +183,7 @@ export class Turn implements Disposable {
    * @throws {QuorateError} CANCELLED
    */
   async waitToWrite(keys: readonly string[]): Promise<boolean> {
-    const { turns: keyQueues } = this.dependencies;
+    const { keyQueues } = this.dependencies;
     const waiter = this.#waiter;
     this.#leaveAllBut(keys);
     waiter.isReader = false;
@@ -196,12 +196,12 @@ export class Turn implements Disposable {
 
   /** Records a successful write, which extends the timeouts of the calls that wait behind this one. */
   wrote(): void {
-    this.dependencies.turns.moved(this.#waiter, this.dependencies.clock.now());
+    this.dependencies.keyQueues.moved(this.#waiter, this.dependencies.clock.now());
   }
 
   /** Leaves all queues, so that the next call can proceed. */
   pass(): void {
-    for (const key of [...this.#waiter.keys]) this.dependencies.turns.leave(this.#waiter, key);
+    for (const key of [...this.#waiter.keys]) this.dependencies.keyQueues.leave(this.#waiter, key);
   }
 
   [Symbol.dispose](): void {
@@ -210,7 +210,7 @@ export class Turn implements Disposable {
   }
 
   #leaveAllBut(keys: readonly string[]): void {
-    const { turns: keyQueues } = this.dependencies;
+    const { keyQueues } = this.dependencies;
     const waiter = this.#waiter;
     const wasOnlyReading = waiter.isReader && keyQueues.isFirst(waiter);
     for (const key of [...waiter.keys]) {
@@ -221,7 +221,7 @@ export class Turn implements Disposable {
   }
 
   async #wait(): Promise<void> {
-    const { clock, turns: keyQueues } = this.dependencies;
+    const { clock, keyQueues } = this.dependencies;
     const { timeoutMs, signal, waits: onWait } = this.options;
     onWait();
     const woken = new Promise<void>((resolve) => (this.#waiter.wake = resolve));

@@ -9,7 +9,7 @@ import {
   type TransactDependencies,
   type TransactionFunction,
 } from "./attempts";
-import { Turn } from "./key-turns";
+import { KeyTicket } from "./key-turns";
 import { SHARING, type Sharing } from "./shared-commits";
 import { assume } from "./transaction-scope";
 import { AMOUNT, callback, CallDeclaration, MILLISECONDS, SIGNAL, type OptionsOf } from "../calls/options";
@@ -57,14 +57,14 @@ export async function transact<T>(
   const releasePermit = (): void => permit?.[Symbol.dispose]();
   const hasAttemptsMax = attemptsMax !== Infinity;
   const maySpeculate = !hasAttemptsMax;
-  using ticket = new Turn({ timeoutMs, timeoutMsMax, signal, waits: releasePermit, mayFollow: maySpeculate }, dependencies);
+  using ticket = new KeyTicket({ timeoutMs, timeoutMsMax, signal, waits: releasePermit, mayFollow: maySpeculate }, dependencies);
   const entered = options[PLACE] ?? admission?.enter({ timeoutMs, signal });
   using permit = entered instanceof Promise ? await entered : entered;
   const guard = absoluteGuard(options.guard, dependencies.keys);
   const guarded: typeof run = guard === undefined ? run : (tx) => (assume(tx, guard), run(tx));
   const attempts = new Attempts(
     guarded,
-    { signal, turn: ticket, sharing: options[SHARING], hasAttemptsMax },
+    { signal, ticket, sharing: options[SHARING], hasAttemptsMax },
     dependencies,
   );
   for (let attempt = 1; ; attempt += 1) {

@@ -25,7 +25,7 @@ export interface FaultMix {
   /** True if most changes remove a member. */
   readonly shrinks: boolean;
   /** The fraction of crashes that happen between two messages of a turn, and of those that lose the state although it was synced. */
-  readonly midTurn: number;
+  readonly midTurnCrash: number;
   readonly stateLoss: number;
   /** The fraction of crashes that lose the end of the log although it was synced. */
   readonly rot: number;
@@ -56,7 +56,7 @@ export function drawFaultMix(prng: Prng): FaultMix {
     change: sometimes(0.6, 0.05),
     transfer: sometimes(0.5, 0.02),
     shrinks: randomChance(prng, 0.3),
-    midTurn: sometimes(0.5, 1),
+    midTurnCrash: sometimes(0.5, 1),
     stateLoss: sometimes(0.5, 0.5),
     rot: sometimes(0.5, 0.5),
     emit: sometimes(0.5, 0.02),

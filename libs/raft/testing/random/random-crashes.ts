@@ -56,7 +56,7 @@ export class RandomCrashes {
    */
   crash(member: SimulatedMember, lossChance?: number): void {
     const { prng, mix, occurrences } = this.#cluster;
-    if (randomChance(prng, mix.midTurn)) this.#lastTurn(member);
+    if (randomChance(prng, mix.midTurnCrash)) this.#lastTurn(member);
     if (this.#cluster.failed) return;
     if (member.writes.size > 0) occurrences.record("loss at crash");
     const counts = {

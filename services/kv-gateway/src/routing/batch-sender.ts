@@ -72,7 +72,7 @@ export abstract class BatchSender<
     if (this.#stopping) return call.fail(definite("stopped"));
     this.queue.push(call);
     this.#deadlines.setBy(call.deadline, DEADLINE_SPACING_MS);
-    this.postTurn();
+    this.scheduleSend();
   }
 
   /** Refuses new calls and continues with the others. */
@@ -98,7 +98,7 @@ export abstract class BatchSender<
   /** Returns the failure of a call whose deadline has passed. */
   protected abstract lateFailure(call: C, isInFlight: boolean): RequestFailure;
 
-  protected postTurn(): void {
+  protected scheduleSend(): void {
     if (this.#isSendScheduled || this.queue.size === 0) return;
     this.#isSendScheduled = true;
     this.dependencies.scheduler.post(this.#send);

@@ -3,7 +3,7 @@ import { BATCH_COST } from "@quorate/fair";
 import type { MemoryPressure } from "@quorate/memory";
 import type { CallKind, RoutedCall } from "../call/routed-call";
 import { CallCosts } from "./call-costs";
-import { CallTurns } from "./call-turns";
+import { FairCallQueue } from "./call-turns";
 
 export interface CallQueueOptions {
   /** Calls that may wait. Beyond this number, the client with the largest share of the queue gets "too many requests". */
@@ -33,7 +33,7 @@ export class CallQueue<C extends RoutedCall> {
   readonly costs = new CallCosts();
   /** Calls of refused batches. They are sent again before all others. */
   #requeued: C[] = [];
-  readonly #fairQueue = new CallTurns<C>();
+  readonly #fairQueue = new FairCallQueue<C>();
   /** The newest calls. They move to `#fairQueue` only if they must wait, so a gateway without a backlog pays nothing for fairness. */
   readonly #fresh = new Deque<C>();
   #bytes = 0;

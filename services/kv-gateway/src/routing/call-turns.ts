@@ -30,7 +30,7 @@ interface ConnectionQueue<C> {
  *
  * Invariant: two writes of one connection that can touch the same key leave in the order in which they came.
  */
-export class CallTurns<C extends RoutedCall> {
+export class FairCallQueue<C extends RoutedCall> {
   readonly #queue = new FairQueue<QueueEntry<C>>();
   readonly #connections = new Map<string, ConnectionQueue<C>>();
   #arrivals = 0;

@@ -128,8 +128,8 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.#backOff = new BackOff(options.backOff);
     this.#retryTimer = new DeadlineTimer(clock, () => this.#tryAgain());
     this.#deposedTimer = new DeadlineTimer(clock, () => this.#giveUpDeposed());
-    this.#refusalTimer = new DeadlineTimer(clock, () => this.postTurn());
-    this.#probeTimer = new DeadlineTimer(clock, () => this.postTurn());
+    this.#refusalTimer = new DeadlineTimer(clock, () => this.scheduleSend());
+    this.#probeTimer = new DeadlineTimer(clock, () => this.scheduleSend());
     this.#leaderChange = tracker.onChange(() => this.#leaderChanged());
   }
 
@@ -255,7 +255,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       default:
         assertNever(result);
     }
-    this.postTurn();
+    this.scheduleSend();
   }
 
   /** Fails the calls that the leader has left out as stale, and returns the batch of the others. */
@@ -325,7 +325,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
 
   #tryAgain(): void {
     this.#refusedBy = undefined;
-    this.postTurn();
+    this.scheduleSend();
   }
 
   #leaderChanged(): void {
@@ -342,7 +342,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     const deposedBatches = this.#inFlightBefore(leader.term);
     if (deposedBatches.length > 0) this.#deposedTimer.setBy(clock.now() + this.options.deposedGraceMs);
     for (const member of new Set(deposedBatches.map((batch) => batch.leader.member))) this.#giveUpIfGone(member);
-    this.postTurn();
+    this.scheduleSend();
   }
 
   /** Fails the batches of a deposed leader early if the broker reports that its process is gone, or if it has long been unresponsive and still is. */
@@ -372,7 +372,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       this.inFlight.delete(batch);
       this.#failUnknown(batch, undefined);
     }
-    this.postTurn();
+    this.scheduleSend();
   }
 
   #failUnknown(batch: Batch, code: "timeout-connection-lost" | undefined): void {

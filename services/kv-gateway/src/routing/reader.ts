@@ -234,7 +234,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
   #finish(batch: Batch<C>): void {
     batch.waiting?.cancel();
     this.inFlight.delete(batch);
-    this.postTurn();
+    this.scheduleSend();
   }
 }
 

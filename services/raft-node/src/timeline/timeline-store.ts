@@ -49,7 +49,7 @@ export class TimelineStore {
   }
 
   /** Returns the number of a subject's last toggle. A subject that is on or off has the events `subject/1`, `subject/2` and so on, and an odd number means on. */
-  turnOf(subject: string): number {
+  lastToggle(subject: string): number {
     const prefix = `${subject}/`;
     const toggles = this.events.map(({ id }) =>
       id.startsWith(prefix) ? Number(id.slice(prefix.length)) || 0 : 0,

@@ -255,7 +255,7 @@ export class Timeline {
 
   /** Records that `subject` is on or off now, unless the timeline says so already. */
   #recordToggle(subject: string, isOn: boolean, event: EventFields, time?: number): void {
-    const lastToggle = this.dependencies.store.turnOf(subject);
+    const lastToggle = this.dependencies.store.lastToggle(subject);
     if ((lastToggle % 2 === 1) !== isOn) this.#record(`${subject}/${lastToggle + 1}`, event, time);
   }
 

@@ -22,9 +22,9 @@ export class DeliveryPace {
 
   take(hub: WatchHub): readonly WatchDelivery[] {
     const { clock, memory, goOn: scheduleTurn } = this.dependencies;
-    const { takenBytes: before } = hub.deliveryTurns;
+    const { takenBytes: before } = hub.deliveryScheduler;
     const deliveries = hub.takeDeliveries(this.#isPaused ? 0 : this.turnBytes);
-    const bytes = hub.deliveryTurns.takenBytes - before;
+    const bytes = hub.deliveryScheduler.takenBytes - before;
     if (bytes === 0) return deliveries;
     memory.took(bytes);
     if (memory.isShort) {
@@ -37,13 +37,13 @@ export class DeliveryPace {
           scheduleTurn();
         },
       );
-    } else if (hub.deliveryTurns.hasLarge) scheduleTurn();
+    } else if (hub.deliveryScheduler.hasLarge) scheduleTurn();
     return deliveries;
   }
 
   /** While deliveries wait for memory, history is read once in each pause. More would only wait with them. */
   mayReadHistory(hub: WatchHub): boolean {
-    return !(this.#isPaused && this.#hasReadHistory && hub.deliveryTurns.hasLarge);
+    return !(this.#isPaused && this.#hasReadHistory && hub.deliveryScheduler.hasLarge);
   }
 
   historyRead(): void {

@@ -38,7 +38,7 @@ export class SnapshotApi {
         if (this.#streams.size >= SNAPSHOTS_MAX) return sink.end(definite("too-many-requests"));
         const { directory } = this.options;
         const newStream = new SnapshotStream(
-          { directory, candidates: this.#candidates(), turn: this.#lastConversion },
+          { directory, candidates: this.#candidates(), startAfter: this.#lastConversion },
           this.dependencies,
           sink,
         );

@@ -18,7 +18,7 @@ export interface SnapshotStreamOptions {
   /** The members to read the state from, in order of preference. */
   readonly candidates: readonly MemberId[];
   /** Settles when the earlier snapshots are converted. Nothing is read before that. */
-  readonly turn: Promise<unknown>;
+  readonly startAfter: Promise<unknown>;
 }
 
 export interface SnapshotDependencies {
@@ -104,7 +104,7 @@ export class SnapshotStream {
   /** Converts and sends the snapshot, and returns the failure if there is one. Never rejects. */
   async #run(): Promise<RequestFailure | undefined> {
     try {
-      await Promise.race([this.options.turn, this.#clientLeft.promise]);
+      await Promise.race([this.options.startAfter, this.#clientLeft.promise]);
       if (this.#cancelled) return undefined;
       const source = await this.#open();
       if (!(source instanceof StateChunks)) return source;

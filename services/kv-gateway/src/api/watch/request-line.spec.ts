@@ -14,7 +14,7 @@ function start() {
   const line = new RequestLine({
     untilCurrent: waitIn(waits.users),
     costOf: () => 4096,
-    untilTurn: () => waitIn(waits.turns),
+    waitForScheduler: () => waitIn(waits.turns),
     untilCounted: () => undefined,
     handle: (request) => handled.push("watchId" in request ? Number(request.watchId) : -1),
   });

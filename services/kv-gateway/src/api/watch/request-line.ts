@@ -9,7 +9,7 @@ export interface RequestLineDependencies {
   /** Waits for the current users and roles. `undefined`: the stream needs none. */
   readonly untilCurrent: Wait | undefined;
   readonly costOf: (request: WatchRequest) => number;
-  readonly untilTurn: (cost: number) => Wait;
+  readonly waitForScheduler: (cost: number) => Wait;
   /** Waits until the user's quota admits one more watcher. Returns `undefined` if there is no quota. */
   readonly untilCounted: (refused: (refusal: QuotaRefusal) => void) => Wait | undefined;
   readonly handle: (request: WatchRequest, overQuota: QuotaRefusal | undefined) => void;
@@ -55,7 +55,7 @@ export class RequestLine {
   }
 
   #awaitScheduler(requests: readonly WatchRequest[]): void {
-    const { costOf, untilTurn: waitForScheduler } = this.dependencies;
+    const { costOf, waitForScheduler } = this.dependencies;
     for (let end = 0; end < requests.length && !this.#isCleared;) {
       const start = end;
       let cost = 0;

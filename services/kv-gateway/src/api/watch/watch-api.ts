@@ -13,7 +13,7 @@ import type { WatchableRanges } from "../../call/api-method";
 import { definite } from "../../call/request-failure";
 import { NO_FANOUT, UnservedStreams, WatchProbe } from "./watch-health";
 import { WatchStream, type WatchSink, type WatchStreamDependencies } from "./watch-stream";
-import { newWatchTurns, type WatchTurns } from "./watch-turns";
+import { createWatchSchedulers, type WatchSchedulers } from "./watch-turns";
 import { LeaderProbe } from "./leader-probe";
 
 export interface WatchApiOptions {
@@ -72,7 +72,7 @@ export class WatchApi {
   readonly #streams = new Set<WatchStream>();
   readonly #leaderProbe: LeaderProbe;
   readonly #responseBudget: ResponseBudget;
-  readonly #schedulers: WatchTurns;
+  readonly #schedulers: WatchSchedulers;
   readonly #openRequests: Pick<Transport, "request">;
   readonly #queuedRequestMemory = { bytes: 0 };
   #openedCount = 0;
@@ -88,7 +88,7 @@ export class WatchApi {
       request: (subject, ...args) =>
         (subject === subjects.watchOpen ? fanouts : transport).request(subject, ...args),
     };
-    this.#schedulers = newWatchTurns(scheduler);
+    this.#schedulers = createWatchSchedulers(scheduler);
     this.probe = new WatchProbe(
       (delivered) =>
         this.#connect(GATEWAY_FLOW, (_items, _delivery, { isCutOff }) => {
@@ -197,7 +197,7 @@ export class WatchApi {
         answerAs: headerMemberId,
         newest: newestSeen,
         responseBudget: this.#responseBudget,
-        turns: this.#schedulers,
+        schedulers: this.#schedulers,
         allWaiting: this.#queuedRequestMemory,
         memory: this.dependencies.clientMemory,
         watchable,

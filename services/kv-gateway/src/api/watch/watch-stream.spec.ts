@@ -8,7 +8,7 @@ import { acceptAll } from "../../../testing/scripted-node";
 import { testGateway } from "../../../testing/test-gateway";
 import { LeaderWatch } from "../recipes/leader-watch";
 import type { WatchStream } from "./watch-stream";
-import { WorkTurns } from "@quorate/fair";
+import { FairScheduler } from "@quorate/fair";
 import { etcdserverpb } from "@quorate/protocol";
 
 type Create = Extract<WatchRequest, { kind: "create" }>;
@@ -504,7 +504,7 @@ describe("a watch stream under pressure", () => {
     bench.fanout.put("a", 11);
     bench.fanout.put("b", 12, "x".repeat(1_100_000));
     bench.stream.receive({ kind: "cancel", watchId: 1n });
-    const add = jest.spyOn(WorkTurns.prototype, "add").mockReturnValueOnce(() => undefined);
+    const add = jest.spyOn(FairScheduler.prototype, "add").mockReturnValueOnce(() => undefined);
     bench.received();
     add.mock.calls[0]![1].run();
     bench.received();

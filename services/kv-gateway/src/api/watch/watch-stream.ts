@@ -40,7 +40,7 @@ import { fragmentsOf, RevisionResponseBuilder, type ResponseFormat, type WatchRe
 import { RevisionRelay } from "./revision-relay";
 import { encodeSharedResponse } from "./shared-answers";
 import { inSequence, WaitingLine, type Wait } from "./waiting-line";
-import { costOfItems, untilTurn, type WatchTurns } from "./watch-turns";
+import { costOfItems, waitForScheduler, type WatchSchedulers } from "./watch-turns";
 
 /** Receives the responses of a stream. */
 export interface WatchSink {
@@ -78,7 +78,7 @@ export interface WatchStreamDependencies {
   readonly newest: SeenRevision & { record(revision: number): void };
   /** Memory for revisions that come in parts. */
   readonly responseBudget: ResponseBudget;
-  readonly turns: WatchTurns;
+  readonly schedulers: WatchSchedulers;
   readonly memory: ClientMemory | undefined;
   /** The memory of the waiting requests of all streams. */
   readonly allWaiting: { bytes: number };
@@ -231,7 +231,7 @@ export class WatchStream {
     this.#requests = new RequestLine({
       untilCurrent: this.#waitForAuthState(undefined),
       costOf: queuedRequestBytes,
-      untilTurn: (cost) => untilTurn(dependencies.turns.requests, options.flow, cost),
+      waitForScheduler: (cost) => waitForScheduler(dependencies.schedulers.requests, options.flow, cost),
       untilCounted: (refused) => this.#waitForQuota(refused),
       handle: (request, overQuota) => this.#handle(request, overQuota),
     });
@@ -520,7 +520,7 @@ export class WatchStream {
     const schedulerWait =
       items.length === 0
         ? undefined
-        : untilTurn(this.dependencies.turns.deliveries, this.options.flow, costOfItems(items));
+        : waitForScheduler(this.dependencies.schedulers.deliveries, this.options.flow, costOfItems(items));
     const wait = inSequence(knowsAuthState ? undefined : this.#waitForAuthState(authVersion), schedulerWait);
     this.#deliveries.add(() => this.#deliver(items, delivery, origin), wait);
   }

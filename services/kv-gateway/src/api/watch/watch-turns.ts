@@ -1,5 +1,5 @@
 import type { Scheduler } from "@quorate/base";
-import { WorkTurns } from "@quorate/fair";
+import { FairScheduler } from "@quorate/fair";
 import type { FlowKey } from "@quorate/protocol";
 import type { WatchItem } from "@quorate/watch";
 import type { Wait } from "./waiting-line";
@@ -14,19 +14,19 @@ const COPY_COST = 64;
 const WAITING_REQUEST_BYTES_MAX = 4 * 1024 * 1024;
 
 /** The fair schedulers that share the thread among clients: one for creating watchers, and one for delivering events. */
-export type WatchTurns = Readonly<Record<"requests" | "deliveries", WorkTurns>>;
+export type WatchSchedulers = Readonly<Record<"requests" | "deliveries", FairScheduler>>;
 
-export function newWatchTurns(scheduler: Scheduler): WatchTurns {
+export function createWatchSchedulers(scheduler: Scheduler): WatchSchedulers {
   return {
-    requests: new WorkTurns(
-      { turnCost: COST_PER_TURN.requests, waitingCostMax: WAITING_REQUEST_BYTES_MAX },
+    requests: new FairScheduler(
+      { costPerTurn: COST_PER_TURN.requests, waitingCostMax: WAITING_REQUEST_BYTES_MAX },
       scheduler,
     ),
-    deliveries: new WorkTurns({ turnCost: COST_PER_TURN.deliveries }, scheduler),
+    deliveries: new FairScheduler({ costPerTurn: COST_PER_TURN.deliveries }, scheduler),
   };
 }
 
-export function untilTurn(scheduler: WorkTurns, flow: FlowKey, cost: number): Wait {
+export function waitForScheduler(scheduler: FairScheduler, flow: FlowKey, cost: number): Wait {
   return (run) => scheduler.add(flow, { cost, run });
 }
 

@@ -81,7 +81,7 @@ export type BodyResult = Uint8Array | "too-large" | "too-late" | "too-many" | "g
 const DISCARD_FACTOR = 4;
 
 /** Leaves a large body in its socket until the admission queue admits it, and keeps its slot until the response is sent. */
-export function awaitTurn(
+export function awaitAdmission(
   request: HttpRequest,
   response: HttpResponse,
   { largeRequests, bodyBytesMax }: RouteDependencies,

@@ -15,7 +15,7 @@ import {
 import type { CallOutcome } from "../../call/routed-call";
 import { metered } from "../../middleware/metrics/call-meters";
 import { sendError, beginStream } from "./answer";
-import { awaitTurn, contextOf, readBody, type RouteDependencies, type RouteOptions } from "./request";
+import { awaitAdmission, contextOf, readBody, type RouteDependencies, type RouteOptions } from "./request";
 
 /**
  * Serves one method by `POST` with JSON. The content type is ignored, because command-line tools send different ones.
@@ -50,7 +50,7 @@ export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteD
   };
   if (operationNamed(name)?.large !== "request") return serve;
   return (request, response) =>
-    awaitTurn(request, response, dependencies, (isAdmitted) => {
+    awaitAdmission(request, response, dependencies, (isAdmitted) => {
       if (isAdmitted) void serve(request, response);
       else sendOutcome(response, name, { kind: "failed", failure: tooManyRequests(RETRY_MS) }, failed);
     });
