@@ -63,7 +63,7 @@ export async function openConnection(
  *
  * @returns After how many milliseconds the server has closed the connection.
  */
-export async function patienceWithSilence(
+export async function measureHandshakeTimeout(
   port: number,
   protocol: Protocol,
   withinMs: number,

@@ -26,7 +26,7 @@ interface Leadership {
   readonly term: number;
   readonly quorumSeenAt: number;
   /** How long the leader has run since then, in the time of its own clock, and when this was last updated. */
-  silentMs: number;
+  msWithoutQuorum: number;
   seenAt: number;
 }
 
@@ -135,10 +135,10 @@ export class QuorumChecker {
     const leadership = this.#leaderships.get(id);
     const wasReceivedSince = this.#contactedSince(this.#receivedAt, id, leadership?.quorumSeenAt ?? now);
     if (leadership?.term !== term || this.dependencies.commits.isQuorum(wasReceivedSince))
-      return void this.#leaderships.set(id, { term, quorumSeenAt: now, silentMs: 0, seenAt });
-    if (!isPaused) leadership.silentMs += seenAt - leadership.seenAt;
+      return void this.#leaderships.set(id, { term, quorumSeenAt: now, msWithoutQuorum: 0, seenAt });
+    if (!isPaused) leadership.msWithoutQuorum += seenAt - leadership.seenAt;
     leadership.seenAt = seenAt;
-    if (leadership.silentMs > WITHOUT_QUORUM_MS_MAX)
+    if (leadership.msWithoutQuorum > WITHOUT_QUORUM_MS_MAX)
       throw new HistoryViolation(
         `${name} still leads term ${term}, but has not heard from a quorum since ${leadership.quorumSeenAt}`,
       );

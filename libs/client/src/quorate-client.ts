@@ -304,7 +304,7 @@ export class QuorateClient implements AsyncDisposable {
     const requests = new ServiceRequests(connection, new PublicSubjects(parseClusterName(cluster)), clock);
     // A client that may not send its password learns that, and what to do, from its first call.
     const mayCall = options.credentials === undefined || connection.secrecy() === undefined;
-    if (options.checkCluster !== false && mayCall) await requests.warnIfSilent();
+    if (options.checkCluster !== false && mayCall) await requests.warnIfUnresponsive();
     const clientOptions = options.cluster === undefined ? { ...options, cluster } : (options as ClientOptions);
     const client = new QuorateClient(
       withName(clientOptions),

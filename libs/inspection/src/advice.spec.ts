@@ -3,7 +3,7 @@ import {
   backupProblems,
   leaderlessCopyProblem,
   noLeaderProblem,
-  silenceProblem,
+  unresponsiveMemberProblem,
 } from "./advice";
 import type { BackupFacts, MachineFacts, MemberOverview, MemberState } from "./overview";
 import { situationOf } from "./problems";
@@ -34,7 +34,7 @@ describe("a restored cluster of raft-nodes without client URLs", () => {
     silent,
   ];
   const adviceFor = (members: MemberOverview[]): string =>
-    silenceProblem(silent, situationOf({ members, time: 0, alarms: [] }), 0).remedy;
+    unresponsiveMemberProblem(silent, situationOf({ members, time: 0, alarms: [] }), 0).remedy;
 
   it("protects the directory of a member only until that has taken part", () => {
     expect(adviceFor(restored(["2"]))).toMatch(/^Start m2.*Leave the data directory of m2/);

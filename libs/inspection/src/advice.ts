@@ -119,7 +119,7 @@ const REMOVAL_AFTER_SECONDS = 600;
  *
  * @param time The time of the overview.
  */
-export function silenceProblem(
+export function unresponsiveMemberProblem(
   { name, id, isUnstarted = false, role, silentSince }: MemberOverview,
   { hasLeader, heals: hasAutoHeal, restoredRevision, awaitedMembers }: Situation,
   time: number,

@@ -9,7 +9,7 @@ import {
   lagProblem,
   missingVotersProblem,
   noLeaderProblem,
-  silenceProblem,
+  unresponsiveMemberProblem,
   spaceProblem,
   twoClustersProblem,
   unstartedVoterProblem,
@@ -194,7 +194,7 @@ export function machineProblems({ members, details, time, watchFault }: BasicOve
 
 function memberProblem(member: MemberOverview, context: Situation, time: number): Problem | undefined {
   const { name, state } = member;
-  if (state === undefined) return silenceProblem(member, context, time);
+  if (state === undefined) return unresponsiveMemberProblem(member, context, time);
   // This is only a warning: one faulty member stops no writes by itself. `assessQuorum` judges the quorum.
   if (state.fault !== undefined)
     return { subject: name, state: "warning", text: state.fault, remedy: "See the log of this member." };

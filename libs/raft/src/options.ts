@@ -9,7 +9,7 @@ export interface RaftOptions {
    */
   readonly electionTimeoutTicks: number;
   /** Ticks for which this member has certainly heard no leader when it starts. Default: 0, since it may have heard one just before. */
-  readonly silentTicks?: number;
+  readonly initialLeaderlessTicks?: number;
   /**
    * Interval of a leader's heartbeats. Well below `electionTimeoutTicks`, so that one lost heartbeat causes no
    * election.
@@ -45,7 +45,7 @@ export interface RaftOptions {
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-export const RAFT_DEFAULTS: Omit<RaftOptions, "memberId" | "silentTicks"> = {
+export const RAFT_DEFAULTS: Omit<RaftOptions, "memberId" | "initialLeaderlessTicks"> = {
   electionTimeoutTicks: 10,
   heartbeatTicks: 1,
   appendBytesMax: 512 * KIB,

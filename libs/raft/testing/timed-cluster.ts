@@ -41,7 +41,7 @@ export class TimedCluster {
     };
     const options = {
       ...RAFT_DEFAULTS,
-      silentTicks: RAFT_DEFAULTS.electionTimeoutTicks,
+      initialLeaderlessTicks: RAFT_DEFAULTS.electionTimeoutTicks,
       configuration,
       tailMax: Infinity,
     };

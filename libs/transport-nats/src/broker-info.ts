@@ -44,7 +44,7 @@ export async function fetchBrokerInfo(
         if (/"tls_required": ?true/.test(line)) await leaveAfterHandshake(socket, tls?.ownContext);
       },
     }).then((line) => ({ line, isHandshakeFirst: false }));
-    const encrypted = tls?.greetingAfterSilence(server, timeoutMs, infoReceived.signal).then(
+    const encrypted = tls?.readInfoAfterHandshake(server, timeoutMs, infoReceived.signal).then(
       (line) => ({ line, isHandshakeFirst: true }),
       () => plain,
     );

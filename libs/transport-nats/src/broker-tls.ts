@@ -117,7 +117,7 @@ export class BrokerTls {
   }
 
   /** Returns the INFO line of a broker with `handshake_first`. It waits before the handshake, so that a plaintext INFO on another connection can abort it. */
-  async greetingAfterSilence(server: string, timeoutMs: number, signal: AbortSignal): Promise<string> {
+  async readInfoAfterHandshake(server: string, timeoutMs: number, signal: AbortSignal): Promise<string> {
     await abortableDelay(INFO_WAIT_MS, signal);
     return readGreeting(server, { timeoutMs, signal, secureContext: this.ownContext });
   }

@@ -46,7 +46,7 @@ export class LoginAttempts {
       // Other connections may share the file, and offer another secret next.
       this.#inboxPrefix = this.#offeredInboxPrefix;
       this.onAttempt();
-      return this.options.onSilent === undefined ? proof : Object.assign({ [CHOOSES_BROKER]: true }, proof);
+      return this.options.onUnresponsive === undefined ? proof : Object.assign({ [CHOOSES_BROKER]: true }, proof);
     };
     const reconnectDelayHandler = (): number => {
       const minDelayMs = this.#refusals > TOLERATED_REFUSALS ? REFUSED_WAIT_MS : 0;

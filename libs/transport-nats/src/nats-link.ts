@@ -27,7 +27,7 @@ import { reportStatus } from "./status-events";
 /** The payload size from which a copy costs more than a separate write to the socket. */
 const LARGE_BYTES = 64 * 1024;
 
-export interface NatsLinkOptions extends Pick<NatsTransportOptions, "onAddresses" | "onSilent"> {
+export interface NatsLinkOptions extends Pick<NatsTransportOptions, "onAddresses" | "onUnresponsive"> {
   readonly logins: LoginAttempts;
   readonly tls: BrokerTls | undefined;
   readonly inboxTag?: string | undefined;
@@ -106,7 +106,7 @@ export class NatsLink implements BrokerLink {
       isConnected: () => internals.connected,
       ping: () => connection.flush(),
       receivedBytes: () => internals.receivedBytes,
-      stale: options.onSilent ?? (() => internals.endStale()),
+      stale: options.onUnresponsive ?? (() => internals.endStale()),
     };
     options.pings.add(pinged);
     void connection.closed().then(() => {
@@ -263,7 +263,7 @@ export class NatsLink implements BrokerLink {
     }
     const closed = this.#connection.close(); // harmless if the drain has already closed it
     // The library would wait for a broker that is paused, and nothing else ends such a connection.
-    if (this.options.onSilent !== undefined) this.#internals.destroySocket();
+    if (this.options.onUnresponsive !== undefined) this.#internals.destroySocket();
     await closed;
     this.#setStatus("closed");
   }

@@ -56,7 +56,7 @@ export const NatsTransport = {
           inboxTag: options.inboxTag,
           onBroker: options.onBroker,
           onAddresses: options.onAddresses,
-          onSilent: options.onSilent,
+          onUnresponsive: options.onUnresponsive,
           tls: options.tls,
           drainTimeoutMs: options.drainTimeoutMs ?? 1000,
           neededPayloadBytes: neededPayloadBytes(options),

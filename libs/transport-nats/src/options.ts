@@ -71,7 +71,7 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   /** Gets the brokers that the connection knows, at first and after each announcement. Must not throw. */
   readonly onAddresses?: ((addresses: readonly BrokerAddress[]) => void) | undefined;
   /** Called instead of closing the connection when pings stay unanswered. The owner then chooses its broker itself, so a member without a quorum doesn't disconnect it either. */
-  readonly onSilent?: (() => void) | undefined;
+  readonly onUnresponsive?: (() => void) | undefined;
   /** Returns `inboxPrefix` for a client that can derive it only from the INFO of its first broker. */
   readonly inboxPrefixAt?: ((info: ServerInfo | undefined) => string) | undefined;
   /** Called with the INFO of each broker, before any message is sent there. Must not throw. */

@@ -47,7 +47,7 @@ describe("a requested backup", () => {
   it("waits for members that replay their logs, and marks no time meanwhile", async () => {
     const bed = await begun();
     const restartedAt = bed.wall.wallNow();
-    bed.cluster.silent.add(1n);
+    bed.cluster.unresponsive.add(1n);
     bed.cluster.lastIndex = 20;
     const notices = bed.requestBackup(false);
     await bed.pass(20 * SECOND);
@@ -70,7 +70,7 @@ describe("a requested backup", () => {
     async (_, appliedIndex, kind, backups) => {
       const bed = await begun();
       Object.assign(bed.cluster, { hasLeader: false, appliedIndex });
-      bed.cluster.silent.add(1n).add(2n);
+      bed.cluster.unresponsive.add(1n).add(2n);
       const notices = bed.requestBackup(true);
       await bed.pass(13 * SECOND);
       expect([notices.at(-1), await bed.backups()]).toMatchObject([{ kind, hasLeader: false }, backups]);
@@ -79,7 +79,7 @@ describe("a requested backup", () => {
 
   it("doesn't trust a leader that no other voter confirms", async () => {
     const bed = await begun();
-    bed.cluster.silent.add(2n).add(3n);
+    bed.cluster.unresponsive.add(2n).add(3n);
     const notices = bed.requestBackup(false);
     await bed.pass(63 * SECOND);
     expect(notices.at(-1)).toMatchObject({ kind: "nothing-new", hasLeader: false });
@@ -99,11 +99,11 @@ it("an agent makes a backup at once if the last one is of a member that was cut 
   const bed = new TestBed();
   bed.idleStepMs = 100;
   bed.cluster.hasLeader = false;
-  bed.cluster.silent.add(1n).add(2n);
+  bed.cluster.unresponsive.add(1n).add(2n);
   bed.start("a");
   await bed.pass(20 * SECOND);
   expect(await bed.backups()).toEqual(["full 5"]);
-  Object.assign(bed.cluster, { hasLeader: true, revision: 9, appliedIndex: 14 }).silent.clear();
+  Object.assign(bed.cluster, { hasLeader: true, revision: 9, appliedIndex: 14 }).unresponsive.clear();
   await bed.pass(5 * SECOND);
   expect(await bed.backups()).toEqual(["full 5", "incremental 9"]);
 });

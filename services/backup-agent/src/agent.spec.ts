@@ -359,12 +359,12 @@ describe("BackupAgent", () => {
     const bed = new TestBed();
     const agent = bed.start("a", { lateAfterMs: 8 * MINUTE });
     await bed.pass(30 * SECOND);
-    for (const member of [1n, 2n, 3n]) bed.cluster.silent.add(member);
+    for (const member of [1n, 2n, 3n]) bed.cluster.unresponsive.add(member);
     await bed.pass(12 * MINUTE);
     expect(bed.events.filter((event) => event === "late")).toHaveLength(1);
     expect(agent.fault).toBeDefined();
     expect(bed.registry.text()).toContain("quorate_backup_late 1");
-    bed.cluster.silent.clear();
+    bed.cluster.unresponsive.clear();
     await bed.pass(6 * MINUTE);
     expect(agent.fault).toBeUndefined();
   }, 30_000);
@@ -436,7 +436,7 @@ describe("BackupAgent", () => {
     await bed.pass(30 * SECOND);
     await first.stop();
     await bed.pass(120 * MINUTE);
-    if (isSilent) for (const member of [1n, 2n, 3n]) bed.cluster.silent.add(member);
+    if (isSilent) for (const member of [1n, 2n, 3n]) bed.cluster.unresponsive.add(member);
     const second = bed.start("a");
     await bed.pass(MINUTE);
     expect([second.fault !== undefined, bed.events.includes("late")]).toEqual([isSilent, isSilent]);

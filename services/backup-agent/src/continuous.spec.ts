@@ -214,7 +214,7 @@ describe("a continuous backup", () => {
     const bed = new ContinuousBed();
     await bed.begin();
     await bed.write(5);
-    bed.cluster.silent.add(1n);
+    bed.cluster.unresponsive.add(1n);
     for (const member of [2n, 3n]) bed.cluster.lagging.set(member, { appliedIndex: 11, rows: [] });
     await bed.pass(20 * SECOND);
     expect(await bed.fulls()).toEqual([5]);
@@ -289,11 +289,11 @@ describe("a continuous backup", () => {
     const bed = new ContinuousBed();
     await bed.begin();
     await bed.pass(5 * SECOND);
-    for (const member of [1n, 2n, 3n]) bed.cluster.silent.add(member);
+    for (const member of [1n, 2n, 3n]) bed.cluster.unresponsive.add(member);
     await bed.pass(100 * SECOND);
     expect(bed.metric("lag_seconds")).toBeCloseTo(100, -1);
     expect((await bed.status())?.lastFailure?.reason).toContain("No member");
-    bed.cluster.silent.clear();
+    bed.cluster.unresponsive.clear();
     await bed.pass(5 * SECOND);
     expect(bed.metric("lag_seconds")).toBe(0);
   });

@@ -58,7 +58,7 @@ export class ScriptedCluster {
   /** Members that serve too many other backups. */
   readonly busy = new Set<bigint>();
   /** Members that don't answer. */
-  readonly silent = new Set<bigint>();
+  readonly unresponsive = new Set<bigint>();
   /** Sizes of the stored values. Each is sent in a chunk of its own. */
   values: readonly number[] = [1];
   /** The size that each backup claims to have. */
@@ -83,7 +83,7 @@ export class ScriptedCluster {
   }
 
   #serve(member: MemberId, transport: Transport): void {
-    const isUnresponsive = (): boolean => this.silent.has(member);
+    const isUnresponsive = (): boolean => this.unresponsive.has(member);
     transport.subscribe(SUBJECTS.leader, ({ payload }) => {
       const lineage: Lineage = { clusterId: this.clusterId, ancestors: this.ancestors, origin: this.origin };
       const notice = { sender: member, term: 1, leader: MEMBERS[0], member: undefined, lineage };

@@ -59,7 +59,7 @@ import {
 } from "./startup/connect-and-claim-id";
 import { openData, type OpenData, type OpenDataDependencies } from "./startup/open-data";
 import { nodeReadiness, type Readiness } from "./startup/readiness";
-import { writeStopMarker, takeSilentMs } from "./startup/stop-mark";
+import { writeStopMarker, takeDowntimeMs } from "./startup/stop-mark";
 import { KeptDirectories } from "./lifecycle/kept-writes";
 import { RivalClusterMonitor, type RivalClusterMonitorDependencies } from "./lifecycle/rival-cluster-monitor";
 import { queryNodeStatus } from "./lifecycle/member-reports";
@@ -291,7 +291,7 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
       histories: identities,
       restoredRevision: lineage.origin?.revision,
       awaitedMembers: awaitedMembers(),
-      silentMs: timeline.silentMs,
+      silentMs: timeline.unresponsiveMs,
       unreached: peerProber.unreached,
       roundTripsMs: peerProber.timesMs,
       expectedVoters: expectedVoters.lacking,
@@ -525,7 +525,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
       ...RAFT_DEFAULTS,
       memberId: options.memberId,
       electionTimeoutTicks: TICKS_PER_ELECTION,
-      silentTicks: Math.floor(takeSilentMs(options.dataDir) / tickMs),
+      initialLeaderlessTicks: Math.floor(takeDowntimeMs(options.dataDir) / tickMs),
       logKeepEntries: options.logKeepEntries,
       logKeepBytesMax: options.logKeepBytes,
       cacheBytesMax: budget.entryCacheBytes,

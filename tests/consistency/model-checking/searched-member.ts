@@ -87,7 +87,7 @@ export class SearchedMember {
   }
 
   #emptyMember(): SimulatedMember {
-    const times = { electionTimeoutTicks: TIMEOUT_TICKS, silentTicks: TIMEOUT_TICKS };
+    const times = { electionTimeoutTicks: TIMEOUT_TICKS, initialLeaderlessTicks: TIMEOUT_TICKS };
     return new SimulatedMember(
       {
         ...RAFT_DEFAULTS,

@@ -2,7 +2,7 @@ import { utf8 } from "@quorate/base";
 import { etcdserverpb, v3lockpb, wireId } from "@quorate/protocol";
 import { LoneMember } from "../../../libs/raft/testing/lone-member";
 import { NodeQueries } from "../../../services/kv-gateway/src/routing/node-queries";
-import { SilentMembers } from "../../../services/kv-gateway/src/routing/silent-members";
+import { UnresponsiveMembers } from "../../../services/kv-gateway/src/routing/silent-members";
 import { NewestRevision } from "../../../services/kv-gateway/src/routing/newest-revision";
 import { Proposer } from "../../../services/kv-gateway/src/routing/proposer";
 import { ReadTargets } from "../../../services/kv-gateway/src/routing/read-targets";
@@ -108,7 +108,7 @@ describe("writes through a gateway", () => {
           directory,
           tracker,
           time,
-          new SilentMembers(new NodeQueries(transport, subjects), time),
+          new UnresponsiveMembers(new NodeQueries(transport, subjects), time),
         ),
       },
     );

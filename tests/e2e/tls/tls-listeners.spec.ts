@@ -11,7 +11,7 @@ import { MemberCluster } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
 import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { TestAuthority, writePair } from "../../harness/test-authority";
-import { certificateShownTo, patienceWithSilence, type Protocol } from "../../harness/tls-probe";
+import { certificateShownTo, measureHandshakeTimeout, type Protocol } from "../../harness/tls-probe";
 
 /** Both kinds of settings run at once: TLS 1.2 with a single suite and all rules for certificates, or only TLS 1.3. */
 type Settings = "rules" | "modern";
@@ -100,7 +100,7 @@ describe("TLS on every listener", () => {
     );
     patience = Promise.all(
       Object.values(listeners).map(({ ports, protocol }) =>
-        patienceWithSilence(ports.rules, protocol, 2 * HANDSHAKE_MS),
+        measureHandshakeTimeout(ports.rules, protocol, 2 * HANDSHAKE_MS),
       ),
     );
   }, READY_MS + 30_000);

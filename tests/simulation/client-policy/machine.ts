@@ -18,7 +18,7 @@ export class Machine {
   /** The machine's broker neither forwards messages nor answers pings until this time. */
   pausedUntil = 0;
   /** For each service, the time until which it hangs: it neither receives nor sends messages. */
-  readonly silentUntil: Record<Service, number> = { gateway: 0, "fan-out": 0, "raft-node": 0 };
+  readonly hangsUntil: Record<Service, number> = { gateway: 0, "fan-out": 0, "raft-node": 0 };
   #gateway!: SimulatedGateway;
   #processes!: Record<Exclude<Service, "raft-node">, PausableProcess>;
   #endpoints: ServiceEndpoint[] = [];
@@ -67,13 +67,13 @@ export class Machine {
 
   pause(ms: number): void {
     this.pausedUntil = this.cluster.time.now() + ms;
-    for (const service of SERVICES) this.silence(service, ms);
+    for (const service of SERVICES) this.hangService(service, ms);
   }
 
-  silence(service: Service, ms: number): void {
+  hangService(service: Service, ms: number): void {
     const { time } = this.cluster;
     const process = service === "raft-node" ? this.member : this.#processes[service];
-    this.silentUntil[service] = time.now() + ms;
+    this.hangsUntil[service] = time.now() + ms;
     process.pause();
     time.setTimer(ms, () => process.resume());
   }

@@ -134,7 +134,7 @@ class ClientRun {
     const since = world.now;
     world.trace(`${fault} of ${machine.name}${machine.leads ? " (leader)" : ""} fails`);
     if (fault === "lone gateway") world.cutGatewayOff(machine);
-    else world.silence(machine, fault, SERVICE_FAULT_MS);
+    else world.hangService(machine, fault, SERVICE_FAULT_MS);
     const isElecting = fault === "raft-node" && machine.leads;
     // An election may take several rounds, and nothing in the client can shorten that.
     if (isElecting) await this.#expectWrites((candidate) => candidate === machine);

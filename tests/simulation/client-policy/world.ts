@@ -105,8 +105,8 @@ export class World {
   }
 
   /** Makes one service hang. No broker ever notices that. */
-  silence(machine: Machine, service: Service, ms: number): void {
-    machine.silence(service, ms);
+  hangService(machine: Machine, service: Service, ms: number): void {
+    machine.hangService(service, ms);
     this.#updateRoutes();
   }
 
@@ -180,7 +180,7 @@ export class World {
     const isIsolatedFrom = (endpoint: Endpoint, other: Endpoint): boolean =>
       endpoint.home === this.#isolatedGatewayMachine && endpoint.service === "gateway" && other.service === "raft-node";
     const hangsUntil = ({ home, service }: Endpoint): number =>
-      service === undefined ? home.pausedUntil : home.silentUntil[service];
+      service === undefined ? home.pausedUntil : home.hangsUntil[service];
     for (const from of endpoints)
       for (const to of endpoints) {
         const isCut =

@@ -12,10 +12,10 @@ const WRITE_TIMEOUT_MS = 700;
 type Pause = (world: World, leader: Machine, other: Machine) => void;
 const PAUSES: Record<string, Pause> = {
   "the way to a gateway": (world, _, other) => world.delayRequestsTo(other, PAUSE_MS),
-  "a gateway": (world, _, other) => world.silence(other, "gateway", PAUSE_MS),
+  "a gateway": (world, _, other) => world.hangService(other, "gateway", PAUSE_MS),
   "the way from a gateway to the leader": (world, leader, other) =>
     world.cluster.network.faults.clogOneWay(other.nameOf("gateway"), leader.name, world.now + PAUSE_MS),
-  "the leader": (world, leader) => world.silence(leader, "raft-node", PAUSE_MS),
+  "the leader": (world, leader) => world.hangService(leader, "raft-node", PAUSE_MS),
   "the way from the leader to its followers": (world, leader) => {
     for (const { name } of world.machines)
       world.cluster.network.faults.clogOneWay(leader.name, name, world.now + PAUSE_MS);
@@ -24,8 +24,8 @@ const PAUSES: Record<string, Pause> = {
   // The new leader has seen none of the writes that should fence those in the gateway.
   "a gateway, while the leader changes": (world, leader, other) => {
     const endsAt = world.now + 3 * PAUSE_MS;
-    world.silence(other, "gateway", endsAt - world.now);
-    world.cluster.time.setTimer(2 * PAUSE_MS, () => world.silence(leader, "raft-node", PAUSE_MS));
+    world.hangService(other, "gateway", endsAt - world.now);
+    world.cluster.time.setTimer(2 * PAUSE_MS, () => world.hangService(leader, "raft-node", PAUSE_MS));
   },
 };
 

@@ -301,7 +301,7 @@ function rename(machine: Machine): OperatorAction {
 /** Removes the member that is listed at this machine's address if it is gone, or else gives the machine another address. */
 function freeAddress(
   machine: Machine,
-  { holder: { id }, isSilent }: Extract<AdmissionRefusal, { kind: "url-taken" }>,
+  { holder: { id }, isUnresponsive: isSilent }: Extract<AdmissionRefusal, { kind: "url-taken" }>,
   world: World,
 ): OperatorAction {
   const [leader] = world.leaders;

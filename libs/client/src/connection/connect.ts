@@ -114,7 +114,7 @@ async function connectToBroker(
           addresses = announced;
           if (isCurrent()) knownBrokers.update(addresses);
         },
-        onSilent: () => choice.silent(connection!),
+        onUnresponsive: () => choice.silent(connection!),
         onBroker: (info) => (serverInfo = info),
         onNotice: (notice) => {
           if (notice.kind === "permission-denied") {

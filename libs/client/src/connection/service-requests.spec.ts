@@ -35,7 +35,7 @@ describe("the calls of a client", () => {
 
   it("time out as definite while all gateways hang", async () => {
     const { network, requests, client, settled } = start();
-    await settled(requests.warnIfSilent());
+    await settled(requests.warnIfUnresponsive());
     network.faults.cut("client", "gateway");
     for (const call of [() => client.put("a", "1"), () => client.get("a")])
       expect(await settled(call())).toMatchObject({
@@ -59,7 +59,7 @@ describe("the calls of a client", () => {
     const warn = jest.spyOn(process, "emitWarning").mockReturnValue();
     const { network, requests, settled } = start();
     network.faults.setEverywhere({ delayMs: { min: 400, max: 400 } });
-    await settled(requests.warnIfSilent());
+    await settled(requests.warnIfUnresponsive());
     expect(warn).not.toHaveBeenCalled();
   });
 });

@@ -44,7 +44,7 @@ export class ServiceRequests implements Requests {
   }
 
   /** Probes for a gateway, and emits a process warning if none responds. */
-  warnIfSilent(): Promise<void> {
+  warnIfUnresponsive(): Promise<void> {
     return new Promise((resolve) =>
       this.#instances.prepare(this.subjects.api("kv", "batch"), 2 * BUFFER_MS, (result) => {
         if (result.kind === "not-sent" && result.reason !== undefined && !this.#isInboxVerified)

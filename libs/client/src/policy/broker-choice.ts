@@ -56,7 +56,7 @@ interface Search<Connection> {
   /** When the present broker has answered a ping. Before that, a health check may only be stuck behind large messages. */
   pongAt?: number;
   isPinging: boolean;
-  isSilent: boolean;
+  isUnresponsive: boolean;
   /** By address. */
   readonly candidates: Map<string, Candidate<Connection>>;
   readonly failures: Map<string, { readonly count: number; readonly retryAt: number }>;
@@ -134,7 +134,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
   silent(connection: Connection): void {
     if (connection !== this.#current) return;
     const search = this.#beginSearch();
-    if (search !== undefined) search.isSilent = true;
+    if (search !== undefined) search.isUnresponsive = true;
   }
 
   #scheduleSuspicion(delayMs: number): void {
@@ -155,7 +155,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     const search: Search<Connection> = (this.#search = {
       wantedAt,
       isPinging: false,
-      isSilent: false,
+      isUnresponsive: false,
       candidates: new Map(),
       failures: new Map(),
       checked: new Set(),
@@ -185,14 +185,14 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     if (now - search.wantedAt >= SEARCH_IDLE_MS) return this.#endSearch();
     this.#setSearchTimer(search, TICK_MS, () => this.#tick(search));
     this.#checkOnce(search, this.#current, () => this.served());
-    if (search.pongAt === undefined || search.isSilent) this.#ping(search);
+    if (search.pongAt === undefined || search.isUnresponsive) this.#ping(search);
     for (const [address, { connection, since }] of search.candidates) {
       if (connection === undefined) continue;
       if (now - since >= backOffMs(CANDIDATE_LIFETIME, 1 + (search.failures.get(address)?.count ?? 0)))
         this.#dropCandidate(search, address);
       else this.#evaluateCandidate(search, address, connection);
     }
-    const isStalled = search.isSilent || now - (search.pongAt ?? now) >= SEARCH_AFTER_MS;
+    const isStalled = search.isUnresponsive || now - (search.pongAt ?? now) >= SEARCH_AFTER_MS;
     // A broken connection already tries all brokers by itself.
     if (isStalled && this.transport.status === "connected") this.#dialNext(search);
   }
@@ -201,8 +201,8 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     if (search.isPinging) return;
     search.isPinging = true;
     this.#current.transport.flush().then(
-      () => Object.assign(search, { pongAt: this.clock.now(), isSilent: false, isPinging: false }),
-      () => Object.assign(search, { isSilent: false, isPinging: false }),
+      () => Object.assign(search, { pongAt: this.clock.now(), isUnresponsive: false, isPinging: false }),
+      () => Object.assign(search, { isUnresponsive: false, isPinging: false }),
     );
   }
 
@@ -216,7 +216,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     if (address === undefined) return;
     const candidate: Candidate<Connection> = { since: now };
     search.candidates.set(address, candidate);
-    this.brokers.dial(address, !search.isSilent).then(
+    this.brokers.dial(address, !search.isUnresponsive).then(
       (connection) => {
         if (search !== this.#search) return void connection.transport[Symbol.asyncDispose]();
         candidate.connection = connection;
@@ -233,7 +233,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
         const isStillCandidate = search.candidates.get(address)?.connection === connection;
         if (isStillCandidate && connection.transport.status === "connected" && isBetter()) this.#move(search, address);
       });
-    if (search.isSilent) moveIf(() => search.isSilent);
+    if (search.isUnresponsive) moveIf(() => search.isUnresponsive);
     else this.#checkOnce(search, connection, () => moveIf(() => true));
   }
 

@@ -31,7 +31,7 @@ export function admissionRefusalText(cause: AdmissionRefusal): string {
       return `several members have the name ${cause.name}. Give each member its own`;
     case "url-taken": {
       const ifGone = `. If that one is gone for good, run \`quorate member remove ${hexId(cause.holder.id)}\` instead`;
-      return `${memberLabel(cause.holder)} has the same peer URL. Give each member its own, and --moved-from if it has data${cause.isSilent ? ifGone : ""}`;
+      return `${memberLabel(cause.holder)} has the same peer URL. Give each member its own, and --moved-from if it has data${cause.isUnresponsive ? ifGone : ""}`;
     }
     case "url-outdated":
       return (

@@ -41,7 +41,7 @@ export type AdmissionRefusal =
   | { readonly kind: "unnamed"; readonly listed: NamedMember; readonly name: string }
   | { readonly kind: "name-taken"; readonly holder: NamedMember; readonly peerUrls: readonly string[] }
   | { readonly kind: "name-ambiguous"; readonly name: string }
-  | { readonly kind: "url-taken"; readonly holder: NamedMember; readonly isSilent: boolean }
+  | { readonly kind: "url-taken"; readonly holder: NamedMember; readonly isUnresponsive: boolean }
   /** The member list assigns the requester's peer URL to `owner`, which runs elsewhere. `first` is the member whose entry must be corrected first. */
   | {
       readonly kind: "url-outdated";

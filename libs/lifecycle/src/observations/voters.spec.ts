@@ -53,7 +53,7 @@ describe("a member without a leader", () => {
     const named = (...names: string[]) => names.map((name) => ({ name }));
     expect(observeVoters(createReviewInput(facts))).toMatchObject({
       ...{ copies: named("m9", "m8", "m7"), inOtherCluster: named("m6", "m5") },
-      ...{ empty: ["m3", "m4"], silent: ["m2"] },
+      ...{ empty: ["m3", "m4"], unresponsive: ["m2"] },
     });
     const joined = { ...facts, responses: { initialMembers: initialMembers.slice(0, 4) }, record: ACTIVE_RECORD };
     expect(observeVoters(createReviewInput(joined)).inOtherCluster).toEqual([]);

@@ -9,7 +9,7 @@ export interface Voters {
   readonly inOtherCluster: readonly FoundCopy[];
   /** The voters that have lost their disks, and wait. */
   readonly empty: readonly string[];
-  readonly silent: readonly string[];
+  readonly unresponsive: readonly string[];
 }
 
 export function observeVoters(input: ReviewInput): Voters {
@@ -25,7 +25,7 @@ export function observeVoters(input: ReviewInput): Voters {
     copies: started.filter(({ isOther }) => !isOther),
     inOtherCluster: started.filter(({ isOther }) => isOther),
     empty: namesWithResponse("empty"),
-    silent: namesWithResponse(undefined),
+    unresponsive: namesWithResponse(undefined),
   };
 }
 

@@ -94,7 +94,7 @@ function refuseIfAbandoned(
   { flags, cluster, own }: RunningMember,
   { voters }: Observations,
 ): Refusal | undefined {
-  const { copies, empty, silent: unresponsive, inOtherCluster } = voters;
+  const { copies, empty, unresponsive, inOtherCluster } = voters;
   const remainingVoters = 1 + copies.length + empty.length + unresponsive.length;
   if (isMajority(remainingVoters, remainingVoters + inOtherCluster.length)) return undefined;
   return refuse({

@@ -15,7 +15,7 @@ export class ElectionTimer {
   #ticksSinceLeaderContact: number;
 
   constructor(
-    { electionTimeoutTicks, silentTicks: initialLeaderlessTicks = 0 }: Pick<RaftOptions, "electionTimeoutTicks" | "silentTicks">,
+    { electionTimeoutTicks, initialLeaderlessTicks = 0 }: Pick<RaftOptions, "electionTimeoutTicks" | "initialLeaderlessTicks">,
     dependencies: { readonly prng: Prng },
   ) {
     this.#minimumTicks = electionTimeoutTicks;

@@ -158,7 +158,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   /** Ends all connections, and forgets every secret that could open one. */
   renew(): void {
     const subjectsInUse = [...this.#allSessions]
-      .filter((session) => !session.isSilent)
+      .filter((session) => !session.isUnresponsive)
       .flatMap(({ subjects }) => [...subjects]);
     this.#endAll();
     this.#waitingForOutgoing.clear();
@@ -296,7 +296,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
         ended: () => {
           this.#forget(session);
           // Requests on this connection get no response any more. If it was unresponsive, the recent ones went through the broker.
-          if (session.subjects.size > 0 && !session.isSilent) this.#onRespondersLost(session.subjects);
+          if (session.subjects.size > 0 && !session.isUnresponsive) this.#onRespondersLost(session.subjects);
         },
       },
     );

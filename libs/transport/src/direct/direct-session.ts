@@ -136,7 +136,7 @@ export class DirectSession {
   }
 
   /** True if the other side has sent nothing for a long time, although it was pinged. */
-  get isSilent(): boolean {
+  get isUnresponsive(): boolean {
     return this.#pingSentAt !== undefined && this.dependencies.clock.now() - this.#lastReceivedAt > STALE_MS;
   }
 
@@ -145,7 +145,7 @@ export class DirectSession {
     const { clock, channel } = this.dependencies;
     const now = clock.now();
     this.#pingIfQuiet(now);
-    return this.isSilent || now - (this.#pingSentAt ?? now) > SLOW_MS || channel.isFull;
+    return this.isUnresponsive || now - (this.#pingSentAt ?? now) > SLOW_MS || channel.isFull;
   }
 
   #pingIfQuiet(now: number): void {

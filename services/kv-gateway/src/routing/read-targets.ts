@@ -3,7 +3,7 @@ import type { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
 import type { MemberDirectory } from "./member-directory";
 import type { Targets, MemberFailure } from "./reader";
-import type { SilentMembers } from "./silent-members";
+import type { UnresponsiveMembers } from "./silent-members";
 
 /**
  * Which members get reads:
@@ -40,7 +40,7 @@ export class ReadTargets implements Targets {
     private readonly directory: MemberDirectory,
     private readonly tracker: LeaderTracker,
     private readonly clock: Clock,
-    private readonly silent: SilentMembers,
+    private readonly unresponsive: UnresponsiveMembers,
   ) {}
 
   /**
@@ -51,7 +51,7 @@ export class ReadTargets implements Targets {
   choose(tried: ReadonlySet<MemberId>, isOnlyBatch: boolean): MemberId | undefined {
     const members = this.options.learners ? this.directory.all : this.directory.voters;
     if (members.length === 0) return undefined;
-    const responsive = preferring(members, (member) => !this.silent.has(member));
+    const responsive = preferring(members, (member) => !this.unresponsive.has(member));
     const untried = preferring(responsive, (member) => !tried.has(member));
     return this.#prefer(
       preferring(untried, (member) => !this.#isAvoided(member)),
@@ -60,7 +60,7 @@ export class ReadTargets implements Targets {
   }
 
   failed(member: MemberId, failure: MemberFailure): void {
-    if (failure.kind === "silent") this.silent.add(member);
+    if (failure.kind === "silent") this.unresponsive.add(member);
     if (member === this.directory.homeMember) this.#homeFailedAt = this.clock.now();
     this.#avoidedUntil.set(member, this.clock.now() + this.options.avoidMs);
   }

@@ -1,5 +1,5 @@
 import { NodeQueries } from "./node-queries";
-import { SilentMembers } from "./silent-members";
+import { UnresponsiveMembers } from "./silent-members";
 import { NewestRevision } from "./newest-revision";
 import { Bench, memberId } from "../../testing/bench";
 import { refuse, responseAt, ScriptedNode } from "../../testing/scripted-node";
@@ -38,7 +38,7 @@ function start(
         directory,
         tracker,
         time,
-        new SilentMembers(new NodeQueries(transport, subjects), time),
+        new UnresponsiveMembers(new NodeQueries(transport, subjects), time),
       ),
     },
   );
@@ -68,7 +68,7 @@ describe("Reader", () => {
 
   it("at another site leaves its own voter time to catch up after a failure", () => {
     const { directory, tracker, time, transport, subjects } = start({}, { homeMember: memberId(3) }).bench;
-    const silent = new SilentMembers(new NodeQueries(transport, subjects), time);
+    const silent = new UnresponsiveMembers(new NodeQueries(transport, subjects), time);
     const options = { preference: "auto", learners: false, avoidMs: 1000 } as const;
     const targets = new ReadTargets(
       { ...options, isLeaderFar: () => true },
@@ -103,7 +103,7 @@ describe("Reader", () => {
   it("prefers a member that has refused a read to a silent one", () => {
     const { directory, tracker, time, transport, subjects, network } = start().bench;
     const options = { preference: "spread", learners: false, avoidMs: 1000 } as const;
-    const silent = new SilentMembers(new NodeQueries(transport, subjects), time);
+    const silent = new UnresponsiveMembers(new NodeQueries(transport, subjects), time);
     const targets = new ReadTargets(options, directory, tracker, time, silent);
     network.faults.cut("gateway", `node-${memberId(1)}`);
     targets.failed(memberId(1), { kind: "silent" });

@@ -22,7 +22,7 @@ import {
   type NodeRequestType,
   type ReaderOptions,
 } from "./reader";
-import { SilentMembers } from "./silent-members";
+import { UnresponsiveMembers } from "./silent-members";
 import { TimeoutCause } from "./timeout-cause";
 import type { CallQueueOptions, QueueLimit } from "./call-queue";
 
@@ -96,7 +96,7 @@ export class Routing {
   readonly offers: Reader;
   /** Lists leases. A gateway without a home member asks the leader first, so that a client sees the lease that it has just got. */
   readonly leaseLister: Reader;
-  readonly #unresponsiveMembers: SilentMembers;
+  readonly #unresponsiveMembers: UnresponsiveMembers;
   readonly #readers: readonly Pick<Reader, "idle" | "isFilling" | "close">[];
 
   constructor(
@@ -118,7 +118,7 @@ export class Routing {
     this.timeoutCause = new TimeoutCause(electionTimeoutMs, tracker, transport, clock);
     this.queries = new NodeQueries(transport, subjects);
     this.leaderContact = new LeaderContact(tracker, this.queries, clock);
-    this.#unresponsiveMembers = new SilentMembers(this.queries, clock);
+    this.#unresponsiveMembers = new UnresponsiveMembers(this.queries, clock);
     this.directory = new MemberDirectory(homeMember, this.queries, tracker, clock);
     this.proposer = this.#newProposer();
     const { readPreference } = options;

@@ -6,7 +6,7 @@ import { NODE_TIMEOUT_MS, type NodeQueries } from "./node-queries";
  * The members that may hang. A member gets on this list when it leaves a read unanswered or loses its leadership. It stays there until it
  * responds to a status probe. All readers share the list, so that each needn't find out with a client's read.
  */
-export class SilentMembers {
+export class UnresponsiveMembers {
   /** When each member was last probed. */
   readonly #probedAt = new Map<MemberId, Instant>();
 

@@ -6,7 +6,7 @@ import type { ConnectionFlags } from "./cluster-address";
 import { clusterAddressOf, endpointFlagsOf } from "./cluster-resolver";
 import { withClient } from "./connection";
 import { failureBehind } from "./error-advice";
-import { silentMembers } from "./silent-home";
+import { findUnresponsiveMembers } from "./silent-home";
 
 const STATUS_TIMEOUT_MS = 2000;
 /** The timeout of an overview request. The first one after an idle period can take almost three seconds. */
@@ -21,7 +21,7 @@ export async function diagnoseTimeout(connectionFlags: ConnectionFlags): Promise
     fetchLeaderId(flags).catch((error: unknown) =>
       error instanceof AccessError ? "refused" : lostResponsesExplanation(error),
     ),
-    withClient(flags, (client) => silentMembers(client, { timeoutMs: OVERVIEW_TIMEOUT_MS })).catch(() => undefined),
+    withClient(flags, (client) => findUnresponsiveMembers(client, { timeoutMs: OVERVIEW_TIMEOUT_MS })).catch(() => undefined),
   ]);
   if (leaderId === "refused")
     return "A member answers, but it may see no leader. `status` tells that to a --user with a valid password.";

@@ -5,7 +5,7 @@ import { QuorateError, type CallOptions, type MemberStatus, type QuorateClient }
  *
  * @returns `undefined` if all members respond, or if there is no overview.
  */
-export async function silentMembers(
+export async function findUnresponsiveMembers(
   client: Pick<QuorateClient, "inspection">,
   options: CallOptions = {},
 ): Promise<string[] | "all" | undefined> {
@@ -29,7 +29,7 @@ export async function homeStatus(
   } catch (error) {
     const isUnresponsive =
       error instanceof QuorateError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.code);
-    if (isUnresponsive && Array.isArray(await silentMembers(client))) return undefined;
+    if (isUnresponsive && Array.isArray(await findUnresponsiveMembers(client))) return undefined;
     throw error;
   }
 }

@@ -2,7 +2,7 @@ import { VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { LogIndex, Term } from "@quorate/raft";
 import type { ReaderMessage } from "./reader-actor";
-import { ReaderFallback, APPLIER_SILENCE_MS, READING_SILENCE_MS } from "./reader-fallback";
+import { ReaderFallback, APPLYING_STALL_MS, READING_STALL_MS } from "./reader-fallback";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 
 const TERM = 3 as Term;
@@ -56,11 +56,11 @@ describe("ReaderFallback", () => {
     apply();
     ask(1);
     expect(applier).toHaveLength(2);
-    time.advance(APPLIER_SILENCE_MS - 1);
+    time.advance(APPLYING_STALL_MS - 1);
     expect(lateIds()).toEqual([]);
     time.advance(1);
     expect(lateIds()).toEqual([1]);
-    time.advance(10 * APPLIER_SILENCE_MS);
+    time.advance(10 * APPLYING_STALL_MS);
     expect(lateIds()).toEqual([1]);
   });
 
@@ -69,10 +69,10 @@ describe("ReaderFallback", () => {
     apply();
     ask(1, 1);
     ask(2);
-    time.advance(10 * APPLIER_SILENCE_MS);
+    time.advance(10 * APPLYING_STALL_MS);
     expect(lateIds()).toEqual([2]);
     reads.onApplierReport(appliedReport(true));
-    time.advance(APPLIER_SILENCE_MS);
+    time.advance(APPLYING_STALL_MS);
     expect(lateIds()).toEqual([2, 1]);
   });
 
@@ -83,7 +83,7 @@ describe("ReaderFallback", () => {
     time.advance(1);
     reads.onApplierReport(responseTo(1));
     ask(2);
-    time.advance(APPLIER_SILENCE_MS);
+    time.advance(APPLYING_STALL_MS);
     ask(3);
     ask(4, 1);
     expect(lateIds()).toEqual([2, 3]);
@@ -95,7 +95,7 @@ describe("ReaderFallback", () => {
   it("gives the applier more time while it has no entries to apply or sync", () => {
     const { apply, ask, reads, lateIds, time } = build();
     ask(1);
-    time.advance(READING_SILENCE_MS - 1);
+    time.advance(READING_STALL_MS - 1);
     expect(lateIds()).toEqual([]);
     time.advance(1);
     expect(lateIds()).toEqual([1]);
@@ -103,12 +103,12 @@ describe("ReaderFallback", () => {
     for (const [id, isSyncing] of [true, false].entries()) {
       reads.onApplierReport({ kind: "together", reports: [appliedReport(isSyncing)] });
       ask(2 + id);
-      time.advance(APPLIER_SILENCE_MS);
+      time.advance(APPLYING_STALL_MS);
     }
     expect(lateIds()).toEqual([1, 2]);
     reads.onApplierReport(appliedReport(true));
     reads.onApplierReport({ kind: "applied-durably", index: 1 as LogIndex });
-    time.advance(APPLIER_SILENCE_MS);
+    time.advance(APPLYING_STALL_MS);
     expect(lateIds()).toEqual([1, 2]);
   });
 
@@ -117,28 +117,28 @@ describe("ReaderFallback", () => {
     apply();
     ask(1);
     ask(2);
-    time.advance(APPLIER_SILENCE_MS / 2);
+    time.advance(APPLYING_STALL_MS / 2);
     reads.onApplierReport(responseTo(1));
-    time.advance(APPLIER_SILENCE_MS / 2);
+    time.advance(APPLYING_STALL_MS / 2);
     expect(lateIds()).toEqual([]);
-    time.advance(APPLIER_SILENCE_MS);
+    time.advance(APPLYING_STALL_MS);
     expect(lateIds()).toEqual([2]);
   });
 
   it("does not take a report for silence that waits behind the timer", () => {
     const { apply, ask, reads, lateIds, time } = build();
     apply();
-    time.setTimer(APPLIER_SILENCE_MS, () => time.post(() => reads.onApplierReport(responseTo(1))));
+    time.setTimer(APPLYING_STALL_MS, () => time.post(() => reads.onApplierReport(responseTo(1))));
     ask(1);
     ask(2);
-    time.advance(APPLIER_SILENCE_MS);
+    time.advance(APPLYING_STALL_MS);
     expect(lateIds()).toEqual([]);
   });
 
   it("passes everything else on to the applier alone", () => {
     const { reads, applier, lateIds, time } = build();
     reads.tell({ kind: "feed", mode: "off" });
-    time.advance(10 * APPLIER_SILENCE_MS);
+    time.advance(10 * APPLYING_STALL_MS);
     expect([applier.length, lateIds()]).toEqual([1, []]);
   });
 });

@@ -10,9 +10,9 @@ export interface ReaderFallbackDependencies {
 }
 
 /** How long the applier may be unresponsive, while it applies or syncs entries, before its reads also go to the reader thread. */
-export const APPLIER_SILENCE_MS = 20;
+export const APPLYING_STALL_MS = 20;
 /** The same limit for an applier that has no entries to apply. It is usually reading then, and a second thread would only repeat its work. */
-export const READING_SILENCE_MS = 100;
+export const READING_STALL_MS = 100;
 
 /**
  * Passes messages on to the applier. While the applier is busy with a large entry and unresponsive, waiting reads go to the
@@ -42,7 +42,7 @@ export class ReaderFallback implements ActorRef<ApplierMessage> {
     if (this.#isStalled && message.minIndex <= this.#appliedIndex)
       return this.dependencies.reader.tell(message);
     this.#waiting.set(message.id, { message, since: this.dependencies.clock.now() });
-    this.#schedule(APPLIER_SILENCE_MS);
+    this.#schedule(APPLYING_STALL_MS);
   }
 
   /** Must be called for each report of the applier. */
@@ -80,16 +80,16 @@ export class ReaderFallback implements ActorRef<ApplierMessage> {
   #check(): void {
     this.#isScheduled = false;
     const isApplying = this.#isSyncing || this.#lastSentIndex > this.#appliedIndex;
-    const cutoff = this.dependencies.clock.now() - (isApplying ? APPLIER_SILENCE_MS : READING_SILENCE_MS);
+    const cutoff = this.dependencies.clock.now() - (isApplying ? APPLYING_STALL_MS : READING_STALL_MS);
     for (const [id, { message, since }] of this.#waiting) {
       const leftMs = Math.max(since, this.#lastReportAt) - cutoff;
-      if (leftMs > 0) return this.#schedule(Math.min(Math.ceil(leftMs), APPLIER_SILENCE_MS));
+      if (leftMs > 0) return this.#schedule(Math.min(Math.ceil(leftMs), APPLYING_STALL_MS));
       this.#isStalled = isApplying;
       // The reader can't answer before the entry is applied, and starting it would only slow the applier down.
       if (isApplying && message.minIndex > this.#appliedIndex) continue;
       this.#waiting.delete(id);
       this.dependencies.reader.tell(message);
     }
-    if (this.#waiting.size > 0) this.#schedule(APPLIER_SILENCE_MS);
+    if (this.#waiting.size > 0) this.#schedule(APPLYING_STALL_MS);
   }
 }

@@ -7,9 +7,9 @@ import { judgeRequest, nextStep, type MemberHealth, type Situation, type Step } 
 const NOW = 1_000_000_000;
 const HOUR_MS = 3_600_000;
 const LIMITS = { lostAfterMs: 3000, stableAfterMs: 5000, spareAfterMs: 60_000, perHourMax: 2 };
-const WELL: MemberHealth = { isHealthy: true, silentMs: undefined, stableMs: 5000 };
+const WELL: MemberHealth = { isHealthy: true, unresponsiveMs: undefined, stableMs: 5000 };
 const ILL = { isHealthy: false, stableMs: 0 };
-const silent = (silentMs: number): Partial<MemberHealth> => ({ ...ILL, silentMs });
+const silent = (silentMs: number): Partial<MemberHealth> => ({ ...ILL, unresponsiveMs: silentMs });
 const GONE = silent(3000);
 
 const idOf = (id: number): MemberId => BigInt(id) as MemberId;
@@ -175,7 +175,7 @@ describe("a member that comes back without data", () => {
     expect(at(GONE)).toEqual(refused("url-taken", "run `quorate member remove 2`"));
     expect(at(WELL)).toEqual({
       kind: "refused",
-      cause: { kind: "url-taken", holder: memberOf(2), isSilent: false },
+      cause: { kind: "url-taken", holder: memberOf(2), isUnresponsive: false },
       why: "m2 (2) has the same peer URL. Give each member its own, and --moved-from if it has data",
     });
   });

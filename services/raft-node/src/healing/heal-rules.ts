@@ -53,7 +53,7 @@ export interface MemberHealth {
   /** True if the member serves, follows the leader, and has the leader's hash. */
   readonly isHealthy: boolean;
   /** How long no member has reached it, or it has answered without being able to take part. `undefined` if it is responsive. */
-  readonly silentMs: number | undefined;
+  readonly unresponsiveMs: number | undefined;
   /** How long it has been healthy and kept up, without a restart. */
   readonly stableMs: number;
   /** The peer URLs that the member advertises, if it has reported them. The member list may have others. */
@@ -204,7 +204,7 @@ function evaluateApplicant(applicant: Applicant, situation: Situation): Verdict 
   if ("kind" in role) return refused(role);
   if (former === undefined && limits.admitsNoOthers === true) return refused({ kind: "needs-auto-heal" });
   for (const member of formerMembers) {
-    const { silentMs: unresponsiveMs, stableMs } = healthOf(member.id);
+    const { unresponsiveMs, stableMs } = healthOf(member.id);
     // A member that runs steadily is not lost, so an applicant with its name or peer URL is refused. If the applicant waited instead, it would replace that member as soon as the member restarts.
     const isRunningSteadily = stableMs >= limits.lostAfterMs;
     if (isRunningSteadily && hasOtherName(member, name)) return refused(urlConflictRefusal(member, situation));
@@ -219,7 +219,7 @@ function evaluateApplicant(applicant: Applicant, situation: Situation): Verdict 
   const blocker = findBlocker(situation) ?? (former && checkReplacementRate(former, ["lost", "silent"], situation));
   if (blocker !== undefined) return blocker;
   const joiningMember = membership.members.find(
-    (other) => other.standing === "joining" && healthOf(other.id).silentMs === undefined,
+    (other) => other.standing === "joining" && healthOf(other.id).unresponsiveMs === undefined,
   );
   // A learner whose voter answers again makes no progress, and must not hold up the others.
   if (joiningMember !== undefined && (joiningMember.replaces === undefined || !isResponsive(joiningMember.replaces, situation)))
@@ -289,7 +289,7 @@ function hasOtherName(member: ClusterMember, name: string): boolean {
 function urlConflictRefusal(holder: ClusterMember, situation: Situation): AdmissionRefusal {
   const last = findLastMovedMember(holder.peerUrls, situation);
   return last === undefined
-    ? { kind: "url-taken", holder, isSilent: !isResponsive(holder.id, situation) }
+    ? { kind: "url-taken", holder, isUnresponsive: !isResponsive(holder.id, situation) }
     : { kind: "url-outdated", holder, first: { id: last.member.id, runsAt: last.runsAt } };
 }
 
@@ -337,7 +337,7 @@ function findSuspectedVoter(situation: Situation): MemberId | undefined {
     .filter(
       (voter) => !membership.members.some(({ id, replaces }) => replaces === voter && isResponsive(id, situation)),
     )
-    .sort((a, b) => (healthOf(b).silentMs ?? -1) - (healthOf(a).silentMs ?? -1))[0];
+    .sort((a, b) => (healthOf(b).unresponsiveMs ?? -1) - (healthOf(a).unresponsiveMs ?? -1))[0];
 }
 
 function evaluateJoiningLearner(learner: ClusterMember, situation: Situation): Step | WaitVerdict | undefined {
@@ -347,7 +347,7 @@ function evaluateJoiningLearner(learner: ClusterMember, situation: Situation): S
   // `evaluateVoter` decides when a spare replaces an unresponsive voter.
   if (isSpare && replaced !== undefined && !isResponsive(replaced.id, situation)) return undefined;
   const voter = isSpare ? undefined : replaced;
-  const { stableMs, silentMs: unresponsiveMs = 0 } = healthOf(learner.id);
+  const { stableMs, unresponsiveMs = 0 } = healthOf(learner.id);
   if (voter !== undefined && isResponsive(voter.id, situation)) {
     if (unresponsiveMs < limits.spareAfterMs)
       return wait(`${memberLabel(voter)} answers again, so ${memberLabel(learner)} does not replace it`);
@@ -499,11 +499,11 @@ function checkReplacementRate(
 }
 
 function isResponsive(member: MemberId, { healthOf }: Situation): boolean {
-  return healthOf(member).silentMs === undefined;
+  return healthOf(member).unresponsiveMs === undefined;
 }
 
 function isUnresponsiveFor(member: MemberId, ms: number, { healthOf }: Situation): boolean {
-  return (healthOf(member).silentMs ?? -1) >= ms;
+  return (healthOf(member).unresponsiveMs ?? -1) >= ms;
 }
 
 function granted({ clusterId }: Membership): Extract<Verdict, { kind: "granted" }> {

@@ -212,7 +212,7 @@ export class Healer {
     const isVoterSuspected = peers.some(
       ({ member, active }) =>
         configuration.incoming.includes(member) &&
-        (!active || this.#stalls.has(member) || this.#health.healthOf(member).silentMs !== undefined),
+        (!active || this.#stalls.has(member) || this.#health.healthOf(member).unresponsiveMs !== undefined),
     );
     // Unresponsiveness is measured only while surveys run. So they begin before a new machine asks to replace the voter.
     return isVoterSuspected && (hasSpare || this.#limits.admitsNoOthers !== true);

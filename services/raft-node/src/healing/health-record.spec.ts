@@ -35,15 +35,15 @@ function after(...rounds: readonly Round[]) {
 
 describe("the health of a member", () => {
   it("counts silence from the first survey in which nobody heard it", () => {
-    expect(after({}, QUIET, QUIET, QUIET)).toMatchObject({ isHealthy: false, silentMs: 2000, stableMs: 0 });
+    expect(after({}, QUIET, QUIET, QUIET)).toMatchObject({ isHealthy: false, unresponsiveMs: 2000, stableMs: 0 });
   });
 
   it.each<readonly [string, Round]>([
     ["another member hears it", { ...QUIET, responding: [WATCHED] }],
     ["Raft hears it", { report: undefined }],
   ])("begins silence anew once %s", (_, round) => {
-    expect(after(QUIET, round).silentMs).toBeUndefined();
-    expect(after(QUIET, round, QUIET, QUIET).silentMs).toBe(1000);
+    expect(after(QUIET, round).unresponsiveMs).toBeUndefined();
+    expect(after(QUIET, round, QUIET, QUIET).unresponsiveMs).toBe(1000);
   });
 
   it.each<readonly [string, Round]>([
@@ -51,11 +51,11 @@ describe("the health of a member", () => {
     ["it stores no entries", { isStalled: true }],
     ["it says that it is stuck", { report: { ...REPORT, isStuck: true } }],
   ])("counts a member that answers surveys as silent while %s", (_, round) => {
-    expect(after({}, round, round)).toMatchObject({ isHealthy: false, silentMs: 1000 });
+    expect(after({}, round, round)).toMatchObject({ isHealthy: false, unresponsiveMs: 1000 });
   });
 
   it("doesn't count the time in which nobody asked", () => {
-    expect(after(QUIET, { ...QUIET, pauseMs: 2001 }).silentMs).toBe(0);
+    expect(after(QUIET, { ...QUIET, pauseMs: 2001 }).unresponsiveMs).toBe(0);
     expect(after({}, { pauseMs: 2001 }).stableMs).toBe(0);
   });
 

@@ -25,12 +25,12 @@ export interface SurveyResult {
 
 interface HealthHistory {
   readonly health: MemberHealth;
-  readonly silentSince: number | undefined;
+  readonly unresponsiveSince: number | undefined;
   readonly stableSince: number | undefined;
   readonly incarnation: number | undefined;
 }
 
-const UNKNOWN: MemberHealth = { isHealthy: false, silentMs: undefined, stableMs: 0 };
+const UNKNOWN: MemberHealth = { isHealthy: false, unresponsiveMs: undefined, stableMs: 0 };
 
 /** Derives the health of each member from an unbroken run of surveys. Time without surveys counts neither as stable nor as unresponsive. */
 export class HealthRecord {
@@ -59,16 +59,16 @@ export class HealthRecord {
       // Under load nobody is ever level with the leader. It is enough to be where the leader was one survey ago.
       const keepsUp = isHealthy && report.applied >= (last ?? survey).applied;
       const isSameStart = before?.incarnation === report?.incarnation;
-      const unresponsiveSince = isUnresponsive ? (before?.silentSince ?? endedAt) : undefined;
+      const unresponsiveSince = isUnresponsive ? (before?.unresponsiveSince ?? endedAt) : undefined;
       const stableSince = keepsUp ? ((isSameStart ? before?.stableSince : undefined) ?? endedAt) : undefined;
       const health = {
         isHealthy,
-        silentMs: unresponsiveSince === undefined ? undefined : Math.max(0, beganAt - unresponsiveSince),
+        unresponsiveMs: unresponsiveSince === undefined ? undefined : Math.max(0, beganAt - unresponsiveSince),
         stableMs: Math.max(0, beganAt - (stableSince ?? beganAt)),
         ...(report?.peerUrls && { peerUrls: report.peerUrls }),
         ...(report && { leaderPriority: report.leaderPriority }),
       };
-      return [member, { health, silentSince: unresponsiveSince, stableSince, incarnation: report?.incarnation }] as const;
+      return [member, { health, unresponsiveSince, stableSince, incarnation: report?.incarnation }] as const;
     });
     this.#histories = new Map(histories);
     this.#lastSurvey = survey;

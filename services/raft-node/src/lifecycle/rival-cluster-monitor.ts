@@ -288,7 +288,7 @@ export class RivalClusterMonitor implements Disposable {
   #logLeaderless(input: ReviewInput): void {
     const { logger, status, clock, host, standbySite } = this.dependencies;
     this.#nextLeaderlessLogAt = clock.now() + LOG_REPEAT_MS;
-    const { empty, silent, copies } = observeVoters(input);
+    const { empty, unresponsive: silent, copies } = observeVoters(input);
     // The advice for a quorum loss is wrong here: empty members do bring the first majority.
     if (isUnledRestore(input)) {
       const remedy = remedyText({ kind: "start-after-restore", members: silent });

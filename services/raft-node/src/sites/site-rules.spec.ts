@@ -54,7 +54,7 @@ function healed(membership: Membership, lost = ""): Membership {
     copy: { lineage: { clusterId: 1n, ancestors: [] }, last: { term: 1, index: 1 } },
     healthOf: (id) => ({
       isHealthy: id !== lostId,
-      silentMs: id === lostId ? 9 : undefined,
+      unresponsiveMs: id === lostId ? 9 : undefined,
       stableMs: 9,
     }),
     isDisputed: false,

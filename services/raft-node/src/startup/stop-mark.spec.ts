@@ -1,7 +1,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { writeStopMarker, takeSilentMs } from "./stop-mark";
+import { writeStopMarker, takeDowntimeMs } from "./stop-mark";
 
 describe("the mark of an orderly stop", () => {
   let directory: string;
@@ -21,8 +21,8 @@ describe("the mark of an orderly stop", () => {
   it("tells once how long the member has been silent", async () => {
     await writeStopMarker(directory);
     change({ at: sinceBootMs() - 5000 });
-    expect(takeSilentMs(directory)).toBeGreaterThanOrEqual(5000);
-    expect(takeSilentMs(directory)).toBe(0);
+    expect(takeDowntimeMs(directory)).toBeGreaterThanOrEqual(5000);
+    expect(takeDowntimeMs(directory)).toBe(0);
     expect(readdirSync(directory)).toEqual([]);
   });
 
@@ -33,13 +33,13 @@ describe("the mark of an orderly stop", () => {
   ])("tells nothing if it comes from %s", async (_what, fields) => {
     await writeStopMarker(directory);
     change(fields);
-    expect(takeSilentMs(directory)).toBe(0);
+    expect(takeDowntimeMs(directory)).toBe(0);
   });
 
   it("is not needed", async () => {
     await writeStopMarker(join(directory, "gone"));
-    expect(takeSilentMs(join(directory, "gone"))).toBe(0);
+    expect(takeDowntimeMs(join(directory, "gone"))).toBe(0);
     writeFileSync(join(directory, "stopped.json"), "{");
-    expect(takeSilentMs(directory)).toBe(0);
+    expect(takeDowntimeMs(directory)).toBe(0);
   });
 });

@@ -24,7 +24,7 @@ export async function writeStopMarker(directory: string): Promise<void> {
 }
 
 /** Returns for how many milliseconds this member has certainly had no contact with a leader, and removes the stop marker. 0: it may have had contact just before it exited. */
-export function takeSilentMs(directory: string): number {
+export function takeDowntimeMs(directory: string): number {
   const path = join(directory, STOP_FILE);
   const marker = readJsonFileIfWhole(path, STOP_JSON);
   // If the file can't be removed, the next start would believe it. So this start fails.

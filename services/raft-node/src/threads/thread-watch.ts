@@ -40,11 +40,11 @@ type LivenessCounters = Pick<ThreadPulse, "ticks" | "calls">;
 
 /** A watchdog that finds stuck threads. A thread is alive if its timer fires, or if it calls the engine, so a long job that makes progress is no fault. It counts rounds, not time, so a pause of the whole process is one round. */
 export class ThreadWatch implements Disposable {
-  readonly #threads: { name: string; pulse: LivenessCounters; last: LivenessCounters; silentRounds: number; busyRounds: number }[];
+  readonly #threads: { name: string; pulse: LivenessCounters; last: LivenessCounters; stalledRounds: number; busyRounds: number }[];
   readonly #timer: Timer;
 
   constructor(pulses: Readonly<Record<string, LivenessCounters>>, clock: Clock) {
-    const initial = { last: { ticks: 0, calls: 0 }, silentRounds: 0, busyRounds: 0 };
+    const initial = { last: { ticks: 0, calls: 0 }, stalledRounds: 0, busyRounds: 0 };
     this.#threads = Object.entries(pulses).map(([name, pulse]) => ({ name, pulse, ...initial }));
     this.#timer = everyBeat(clock, ROUND_MS, () => this.#round());
   }
@@ -69,8 +69,8 @@ export class ThreadWatch implements Disposable {
   }
 
   #describeStall(rounds: number): string | undefined {
-    const thread = this.#threads.find(({ silentRounds: stalledRounds }) => stalledRounds >= rounds);
-    return thread && `the ${thread.name} thread has made no progress for ${thread.silentRounds} s`;
+    const thread = this.#threads.find(({ stalledRounds }) => stalledRounds >= rounds);
+    return thread && `the ${thread.name} thread has made no progress for ${thread.stalledRounds} s`;
   }
 
   #round(): void {
@@ -78,7 +78,7 @@ export class ThreadWatch implements Disposable {
       const { ticks, calls } = thread.pulse;
       const hasTicked = ticks !== thread.last.ticks;
       thread.busyRounds = hasTicked ? 0 : thread.busyRounds + 1;
-      thread.silentRounds = hasTicked || calls !== thread.last.calls ? 0 : thread.silentRounds + 1;
+      thread.stalledRounds = hasTicked || calls !== thread.last.calls ? 0 : thread.stalledRounds + 1;
       thread.last = { ticks, calls };
     }
   }

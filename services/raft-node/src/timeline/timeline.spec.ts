@@ -173,10 +173,10 @@ describe("Timeline", () => {
     const { timeline } = bench.members.get(1)!;
     bench.members.delete(2);
     bench.run(600);
-    expect(timeline.silentMs).toEqual({ 2: 599_500 });
+    expect(timeline.unresponsiveMs).toEqual({ 2: 599_500 });
     bench.start(2);
     bench.run(1);
-    expect(timeline.silentMs).toEqual({});
+    expect(timeline.unresponsiveMs).toEqual({});
   });
 
   it("gives the story and the times to members that come with an empty disk", () => {

@@ -212,7 +212,7 @@ export class Timeline {
   }
 
   /** How long each unresponsive member has not answered, by id in hexadecimal. The count restarts with each new leader. */
-  get silentMs(): Record<string, number> {
+  get unresponsiveMs(): Record<string, number> {
     const now = this.dependencies.wallClock();
     const unresponsive = [...this.#presence].filter(([, { isResponsive: responses }]) => !responses);
     return Object.fromEntries(unresponsive.map(([member, { since }]) => [hexId(member), now - since]));

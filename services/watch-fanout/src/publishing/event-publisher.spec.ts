@@ -100,9 +100,9 @@ describe("EventPublisher", () => {
   it("leaves out the events of the time in which it was silenced", () => {
     const bench = new Bench(10);
     bench.elect(true, 10);
-    bench.publisher.silence(bench.hub, 10 as Revision);
+    bench.publisher.suppress(bench.hub, 10 as Revision);
     bench.feed(11, 14);
-    bench.publisher.silence(bench.hub, 13 as Revision);
+    bench.publisher.suppress(bench.hub, 13 as Revision);
     bench.elect(true, 10);
     expect(bench.takePublished()).toEqual(events(14, 14));
   });

@@ -69,7 +69,7 @@ export class EventPublisher {
   }
 
   /** Stops publishing. The events up to `revision` are not published later either. */
-  silence(hub: WatchHub | undefined, revision: Revision): void {
+  suppress(hub: WatchHub | undefined, revision: Revision): void {
     this.elected(hub, { kind: "publisher-election", isElected: false, published: revision });
   }
 

@@ -276,7 +276,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     const isSameNode = this.#origin.memberId === memberId;
     this.#origin = { clusterId, memberId, term };
     this.#permissions.follow(position);
-    if (this.areEventsForbidden) this.#eventPublisher.silence(this.#hub, revision);
+    if (this.areEventsForbidden) this.#eventPublisher.suppress(this.#hub, revision);
     if (this.#hub === undefined) {
       this.dependencies.logger.info("serving watches", { revision });
       this.#hub = new WatchHub(this.options, position, this.dependencies.clientMemory);
@@ -301,7 +301,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     const { requested: requestNumber, revision, isCurrent } = message;
     if (this.#permissions.learn(message)) {
       this.#streams.usersChanged();
-      if (this.areEventsForbidden) this.#eventPublisher.silence(this.#hub, revision);
+      if (this.areEventsForbidden) this.#eventPublisher.suppress(this.#hub, revision);
     }
     // As in etcd, a cluster without users serves watches without a quorum.
     if (isCurrent || !this.#permissions.hasUsers) this.#streams.onLeaderRevision(requestNumber, revision);

@@ -30,7 +30,7 @@ function member(id: number, status: Partial<MemberStatus> | string = {}, isLearn
   return {
     member: { id: BigInt(id), name: `m${id}`, isLearner, peerUrls: [], clientUrls: [`http://m${id}:2379`] },
     status: typeof status === "string" ? undefined : responded,
-    silence: typeof status === "string" ? status : undefined,
+    failure: typeof status === "string" ? status : undefined,
   };
 }
 
@@ -258,10 +258,10 @@ describe("quorate doctor", () => {
 
   it("looks after backups", () => {
     const agent = { late: true, last: undefined, lastFailure: { at: 1, reason: "no space" } } as AgentStatus;
-    expect(troubles({ backups: { silence: "no agent is active" } })).toEqual([
+    expect(troubles({ backups: { failure: "no agent is active" } })).toEqual([
       "warning backups: no agent is active",
     ]);
-    expect(troubles({ backups: { silence: "no agent is active" }, isOfKubernetes: true })).toEqual([]);
+    expect(troubles({ backups: { failure: "no agent is active" }, isOfKubernetes: true })).toEqual([]);
     expect(troubles({ backups: agent })).toEqual(["warning backups: the last one is missing: no space"]);
   });
 

@@ -32,7 +32,7 @@ export interface ExaminedMember {
   readonly member: Member;
   readonly status: MemberStatus | undefined;
   /** Why there is no response. */
-  readonly silence: string | undefined;
+  readonly failure: string | undefined;
   /** The member's entry in the cluster overview. etcd has no overview. */
   readonly seen?: MemberOverview | undefined;
 }
@@ -45,7 +45,7 @@ export interface DiagnosisInput {
   /** The active alarms. They are only read if there is no overview. */
   readonly alarms: readonly Alarm[];
   /** The backup agent's status, or the reason why no agent responds. `undefined` if no agent was queried. */
-  readonly backups: BackupFacts | { readonly silence: string } | undefined;
+  readonly backups: BackupFacts | { readonly failure: string } | undefined;
   /** True if the cluster stores the data of a Kubernetes. Such a store is usually backed up by snapshots, without an agent. */
   readonly isOfKubernetes?: boolean;
   /** Hints about the numbers of members and brokers. */
@@ -156,14 +156,14 @@ function faultToleranceFindings(overview: Overview): Finding[] {
 }
 
 /** Returns true if nothing could be learned about a member: it runs without a gateway of its own, and isn't in an overview. */
-function cannotBeQueried({ member, status, silence: failure, seen: overviewEntry }: ExaminedMember): boolean {
+function cannotBeQueried({ member, status, failure, seen: overviewEntry }: ExaminedMember): boolean {
   const hasGateway = member.clientUrls.length > 0 && (status ?? failure) !== undefined;
   return member.name !== "" && !hasGateway && overviewEntry === undefined;
 }
 
 /** Returns the findings that only a request to the member's client address can reveal. */
 function clientAddressFindings(examined: ExaminedMember): Finding[] {
-  const { member, status, silence: failure, seen: overviewEntry } = examined;
+  const { member, status, failure, seen: overviewEntry } = examined;
   const { name } = member;
   if (cannotBeQueried(examined)) return [ok(name, "it has no client address to ask")];
   // `problemsOf` already reports a member that is out of service.
@@ -226,17 +226,17 @@ function serviceFindings({ details, time }: BasicOverview): Finding[] {
 
 function backupFindings({ overview, backups, isOfKubernetes }: DiagnosisInput): Finding[] {
   if (backups === undefined) return [];
-  if ("silence" in backups && isOfKubernetes === true)
+  if ("failure" in backups && isOfKubernetes === true)
     return [
       ok(
         "backups",
         "not checked: no agent answers, and snapshots of `etcdctl snapshot save` can't be seen from here",
       ),
     ];
-  if ("silence" in backups)
+  if ("failure" in backups)
     return [
       warning("backups", {
-        text: backups.silence,
+        text: backups.failure,
         remedy: "Without backups, a mistake or the loss of all disks can't be undone.",
       }),
     ];

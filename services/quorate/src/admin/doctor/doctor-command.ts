@@ -29,7 +29,7 @@ import { brokerPingFindings } from "./broker-pings";
 import { diagnose, type DiagnosisInput, type ExaminedMember } from "./diagnose";
 import { measurePings } from "./measure-pings";
 import {
-  keptBySilentMembers,
+  keptWritesFindings,
   lacksClientCertificate,
   overviewAt,
   secondClusterProblem,
@@ -68,7 +68,7 @@ export function doctorCommand(): Command {
             secondClusterProblem({ status, overview }, probes, (url) =>
               url === undefined ? fetchOverview(client) : overviewAt(url, flags),
             ),
-          keptBySilentMembers(client, overview),
+          keptWritesFindings(client, overview),
         ]);
         const isAlreadyReported = clusterFindings.some(({ subject, state }) => subject === splitBrain?.subject && state === "error");
         return [...(splitBrain === undefined || isAlreadyReported ? [] : [splitBrain]), ...clusterFindings, ...keptWrites];
@@ -140,7 +140,7 @@ async function examine(
   ]);
   // Several raft-nodes may advertise one gateway.
   const urls = [
-    ...new Set(members.flatMap(({ member, silence: failure }) => (failure === undefined ? member.clientUrls : []))),
+    ...new Set(members.flatMap(({ member, failure }) => (failure === undefined ? member.clientUrls : []))),
   ];
   const [clocks, certificates, pings] = await Promise.all([
     checkClocks(urls),
@@ -173,7 +173,7 @@ async function examine(
       members,
       alarms,
       backups,
-      isOfKubernetes: backups !== undefined && "silence" in backups && (await servesKubernetes(client)),
+      isOfKubernetes: backups !== undefined && "failure" in backups && (await servesKubernetes(client)),
       shape: topologyAdvice,
       others: [...clocks, ...certificates, ...quotas, ...pings],
     }),
@@ -199,13 +199,13 @@ async function isAuthEnabled(client: QuorateClient): Promise<boolean | undefined
 }
 
 function examineMember(member: Member, { probes, status: ownStatus, overview }: Survey): ExaminedMember {
-  const { status, silence: failure, needsTlsFiles } =
+  const { status, failure, needsTlsFiles } =
     probes.find(({ url }) => url === member.clientUrls.join()) ?? {};
   // A gateway without a home member answers for the leader.
   const isOwn = status?.memberId === member.id && status.clusterId === ownStatus?.clusterId;
   const overviewEntry = overview?.members.find(({ id }) => id === hexId(member.id));
-  if (needsTlsFiles === true && overviewEntry !== undefined) return { member, status, silence: undefined, seen: overviewEntry };
-  return { member, status: isOwn ? status : undefined, silence: failure, seen: overviewEntry };
+  if (needsTlsFiles === true && overviewEntry !== undefined) return { member, status, failure: undefined, seen: overviewEntry };
+  return { member, status: isOwn ? status : undefined, failure, seen: overviewEntry };
 }
 
 /**
@@ -223,9 +223,9 @@ async function fetchBackupStatus(flags: OutputFlags, connection: ReachedCluster)
   } catch (error) {
     if (isInstalled && error instanceof NoAgentError)
       return {
-        silence: "no backup agent answers. On a member's machine, run `systemctl start backup-agent@NAME`",
+        failure: "no backup agent answers. On a member's machine, run `systemctl start backup-agent@NAME`",
       };
-    if (error instanceof CommandError) return { silence: error.message.replace(/\.$/, "") };
+    if (error instanceof CommandError) return { failure: error.message.replace(/\.$/, "") };
     throw error;
   }
 }

@@ -1,7 +1,7 @@
 import type { MemberStatus, QuorateClient } from "@quorate/client";
 import type { MemberOverview, MemberState, Overview } from "@quorate/inspection";
 import { sampleState } from "../../../../../libs/inspection/testing/sample-machine";
-import { keptBySilentMembers, secondClusterProblem } from "./other-members";
+import { keptWritesFindings, secondClusterProblem } from "./other-members";
 
 type Histories = NonNullable<MemberState["machine"]>["histories"];
 
@@ -29,7 +29,7 @@ describe("a response at a member's client address", () => {
   const recoveredAt = (index: number): Overview =>
     overview("3", [{ clusterId: "8" }, { clusterId: "9", mark: 1, fork: { term: 2, index, revision: 5 } }]);
   const judge = async (status: MemberStatus, seen: Overview, ownAgain = own.overview) => {
-    const responses = [{ url: "a", status, silence: undefined }];
+    const responses = [{ url: "a", status, failure: undefined }];
     return (await secondClusterProblem(own, responses, (url) => Promise.resolve(url ? seen : ownAgain)))?.text;
   };
 
@@ -70,7 +70,7 @@ it("the timeline tells of the writes that a silent member has kept last", async 
     ["1", "writes-kept", "of a member that answers"],
   ].map(([memberId, kind, text]) => ({ memberId, kind, text }));
   const inspection = { events: () => Promise.resolve({ events }) } as unknown as QuorateClient["inspection"];
-  expect(await keptBySilentMembers({ inspection }, overview("12-"))).toEqual([
+  expect(await keptWritesFindings({ inspection }, overview("12-"))).toEqual([
     { subject: "kept writes", state: "warning", text: "newer" },
   ]);
 });

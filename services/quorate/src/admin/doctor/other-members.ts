@@ -14,7 +14,7 @@ export interface StatusProbe {
   readonly url: string;
   readonly status: MemberStatus | undefined;
   /** Why there is no status. */
-  readonly silence: string | undefined;
+  readonly failure: string | undefined;
   /** True if the address uses TLS, and the user has given no CA or no client certificate for it. That isn't a fault of the member. */
   readonly needsTlsFiles?: boolean;
 }
@@ -41,15 +41,15 @@ export async function statusAt(
   overview: Overview | undefined,
 ): Promise<StatusProbe> {
   if (lacksClientCertificate(url, flags, overview))
-    return { url, status: undefined, silence: `${url} demands a client certificate`, needsTlsFiles: true };
+    return { url, status: undefined, failure: `${url} demands a client certificate`, needsTlsFiles: true };
   const untrusted = await whyUntrusted(url, flags);
-  if (untrusted !== undefined) return { url, status: undefined, silence: untrusted, needsTlsFiles: true };
+  if (untrusted !== undefined) return { url, status: undefined, failure: untrusted, needsTlsFiles: true };
   try {
-    return { url, status: await withClientAt(url, flags, (client) => client.status()), silence: undefined };
+    return { url, status: await withClientAt(url, flags, (client) => client.status()), failure: undefined };
   } catch (error) {
     const isTimeout = error instanceof QuorateError && error.code === "DEADLINE_EXCEEDED";
     const failure = isTimeout ? `it doesn't answer at ${url}` : messageOf(error).replace(/\.$/, "");
-    return { url, status: undefined, silence: failure };
+    return { url, status: undefined, failure };
   }
 }
 
@@ -112,7 +112,7 @@ export async function secondClusterProblem(
 }
 
 /** Returns warnings about writes that unresponsive members have kept. Such a member can't report them itself, but the cluster's event timeline may have them. */
-export async function keptBySilentMembers(
+export async function keptWritesFindings(
   client: Pick<QuorateClient, "inspection">,
   overview: Overview | undefined,
 ): Promise<Finding[]> {
