@@ -242,7 +242,7 @@ export class Operator implements Disposable {
   }
 
   /** Waits until exactly these members are the voters of one cluster, and each is ready and has all acknowledged writes. */
-  async untilWhole(names: readonly string[], learners: readonly string[] = []): Promise<void> {
+  async untilConverged(names: readonly string[], learners: readonly string[] = []): Promise<void> {
     await this.until(
       `${names.join(", ")} to be one cluster with all writes`,
       async () => {
@@ -266,7 +266,7 @@ export class Operator implements Disposable {
 
   /** Like `untilConverged`. Then `quorate doctor` must find no error, and count each member. */
   async untilHealthy(names: readonly string[]): Promise<Diagnosis> {
-    await this.untilWhole(names);
+    await this.untilConverged(names);
     const expected = Math.floor((names.length - 1) / 2);
     return this.untilDoctor(
       names[0]!,

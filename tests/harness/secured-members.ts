@@ -50,7 +50,7 @@ export class SecuredMembers implements OperatedCluster, AsyncDisposable {
     this.members.startInitialMembers();
     await this.operator.enableUsers("m1");
     await this.operator.write("m1");
-    await this.operator.untilWhole(this.members.initialMembers);
+    await this.operator.untilConverged(this.members.initialMembers);
   }
 
   get names(): readonly string[] {

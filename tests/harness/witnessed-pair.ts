@@ -15,7 +15,7 @@ export interface WitnessNote {
 
 /** Waits until both members have all acknowledged writes, and either may be lost. */
 export async function untilProtected({ operator }: SecuredMembers): Promise<void> {
-  await operator.untilWhole(BOTH);
+  await operator.untilConverged(BOTH);
   await operator.untilDoctor(
     "m1",
     "find a reserve",

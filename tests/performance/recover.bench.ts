@@ -45,7 +45,7 @@ async function main(): Promise<void> {
   report("the first write");
   members.start("m2");
   members.start("m3");
-  await operator.untilWhole(cluster.names);
+  await operator.untilConverged(cluster.names);
   report("three voters");
 }
 

@@ -98,7 +98,7 @@ export class HealingCluster {
   }
 
   /** Whether every host runs a member, no other is listed, and nothing is left to do. */
-  get isWhole(): boolean {
+  get isFullyHealthy(): boolean {
     const { members = [], configuration = NO_MEMBERS } = this.membership ?? {};
     const runs = (id: MemberId): boolean =>
       this.hosts.some(({ member }) => member?.id === id && member.running);
@@ -156,7 +156,7 @@ export class HealingCluster {
   }
 
   healed(): Promise<void> {
-    return this.until("the full number of voters", () => this.isWhole && this.leader !== undefined);
+    return this.until("the full number of voters", () => this.isFullyHealthy && this.leader !== undefined);
   }
 
   /** Ends the writes, and checks that all members are equal and have every acknowledged key. @throws {HistoryViolation} */

@@ -65,8 +65,8 @@ describe("a simulated cluster that heals", () => {
         const former = mount(host);
         await injectFaults(cluster, host);
         // The volume had only failed to mount. Its return hides the new one, which is a second loss if that votes already.
-        if (randomInteger(cluster.prng, 0, 3) === 0 && (cluster.isWhole || !cluster.voters.includes(host))) {
-          const wasWhole = cluster.isWhole;
+        if (randomInteger(cluster.prng, 0, 3) === 0 && (cluster.isFullyHealthy || !cluster.voters.includes(host))) {
+          const wasWhole = cluster.isFullyHealthy;
           const isListed = cluster.membership!.members.some(({ id }) => id === former.id);
           if (wasWhole || (isListed && cluster.membership!.configuration.outgoing.length === 0))
             mount(host, former);

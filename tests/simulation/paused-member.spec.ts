@@ -40,7 +40,7 @@ class WatchedMember {
       return true;
     };
     const fail = (): void => void received.push("failed");
-    this.#gateway.open({ write, writeShared: (shared) => shared.sendWhole(write), fail }, fail)!.receive({
+    this.#gateway.open({ write, writeShared: (shared) => shared.sendEach(write), fail }, fail)!.receive({
       kind: "create",
       range: { key: KEY, rangeEnd: undefined },
       startRevision: startRevision as Revision,

@@ -168,7 +168,7 @@ export class SimulatedMember implements CheckedMember {
   }
 
   /** True if it has applied an entry since it last lost its state. */
-  get isWhole(): boolean {
+  get hasIntactState(): boolean {
     return this.#hasIntactState;
   }
 

@@ -134,7 +134,7 @@ export class SimulatedWatchClient {
       });
       return false;
     };
-    const writeShared: WatchSink["writeShared"] = (responses) => responses.sendWhole(write);
+    const writeShared: WatchSink["writeShared"] = (responses) => responses.sendEach(write);
     this.#stream =
       running.length === 0
         ? undefined

@@ -19,7 +19,7 @@ function untilProtected(cluster: HealingCluster): Promise<void> {
     const isOpen = cluster.hosts
       .map(witnessReport)
       .every((report) => report?.state === "open" && report.object === object);
-    return cluster.isWhole && cluster.leader !== undefined && isOpen && cluster.witness.isOpen(object);
+    return cluster.isFullyHealthy && cluster.leader !== undefined && isOpen && cluster.witness.isOpen(object);
   });
 }
 

@@ -129,7 +129,7 @@ import {
   type WatchEvent,
   type WatchOptions,
 } from "./watch/watch";
-import { givenId, givenWholeNumber } from "./values/whole-number";
+import { givenId, requireWholeNumber } from "./values/whole-number";
 
 export interface ClientDependencies {
   /** An open transport. `close` doesn't close it. */
@@ -398,7 +398,7 @@ export class QuorateClient implements AsyncDisposable {
   ): Promise<PutResult> {
     const checkedOptions = CALLS.update.check(options);
     return this.#putIf(
-      { key, revision: givenWholeNumber("revision", revision), verb: "update" },
+      { key, revision: requireWholeNumber("revision", revision), verb: "update" },
       value,
       checkedOptions,
     );
@@ -567,7 +567,7 @@ export class QuorateClient implements AsyncDisposable {
   ): Promise<void> {
     CALLS.compact.check(options);
     const request = etcdserverpb.CompactionRequest.encode({
-      revision: givenWholeNumber("revision", revision),
+      revision: requireWholeNumber("revision", revision),
       physical: options.physical ?? false,
     }).finish();
     this.#assertOpen();
@@ -722,7 +722,7 @@ export class QuorateClient implements AsyncDisposable {
     const { id = 0n, ...callOptions } = CALLS.grantLease.check(options);
     const { LeaseGrantRequest, LeaseGrantResponse } = etcdserverpb;
     const request = LeaseGrantRequest.encode({
-      TTL: givenWholeNumber("ttlSeconds", Math.ceil(ttlSeconds)),
+      TTL: requireWholeNumber("ttlSeconds", Math.ceil(ttlSeconds)),
       ID: wireId(id),
     }).finish();
     return this.#sendAlone(

@@ -32,7 +32,7 @@ export class SharedMessages {
   }
 
   /** Joins and sends messages one by one until `send` returns false. @returns false if it did. */
-  sendWhole(send: (message: Uint8Array) => boolean): boolean {
+  sendEach(send: (message: Uint8Array) => boolean): boolean {
     while (this.left > 0) {
       const [head] = this.takeAlike(1);
       if (!send(Buffer.concat([head!, this.rest]))) return false;

@@ -70,7 +70,7 @@ describe("a member that can't apply an entry", () => {
     lone.step({ kind: "snapshot-staged", transfer: 2 });
     expect(lone.did("install-snapshot")).toHaveLength(1);
     lone.step({ kind: "snapshot-installed", index: at(3) });
-    expect(lone.status).toMatchObject({ applied: 3, stateIsWhole: true, last: { index: 4 } });
+    expect(lone.status).toMatchObject({ applied: 3, isStateIntact: true, last: { index: 4 } });
     expect(needsSnapshot()).toEqual([false]);
     lone.clear();
     commit(lone, 4);
@@ -95,7 +95,7 @@ describe("a member that can't apply an entry", () => {
     lone.step({ kind: "apply-resumed" });
     lone.step({ kind: "applied", index: at(3) }, { kind: "snapshot-staged", transfer: 1 });
     expect(lone.did("discard-snapshot")).toHaveLength(1);
-    expect(lone.status).toMatchObject({ applied: 3, stateIsWhole: true });
+    expect(lone.status).toMatchObject({ applied: 3, isStateIntact: true });
   });
 
   it.each([

@@ -200,7 +200,7 @@ export class Raft {
       commit: log.commit,
       committed: log.settledCommitId,
       applied: this.#applier.applied,
-      stateIsWhole: this.#member.stateIsWhole,
+      isStateIntact: this.#member.isStateIntact,
       repairUntil: this.#member.repair.until,
       configuration,
       transferee: this.#member.transfer.to,

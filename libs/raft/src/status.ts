@@ -19,7 +19,7 @@ export interface RaftStatus {
   readonly committed: EntryId;
   readonly applied: LogIndex;
   /** False: the applied state is corrupt or being replaced, and must not be read. */
-  readonly stateIsWhole: boolean;
+  readonly isStateIntact: boolean;
   /** The newest entry that the log has lost. The member is in repair mode until its log is as complete as before. */
   readonly repairUntil: EntryId | undefined;
   /** The applied configuration. */

@@ -148,7 +148,7 @@ export function describeConfiguration({ incoming, outgoing, learners }: Configur
 }
 
 export function describeStatus(status: RaftStatus): string[] {
-  const { role, term, vote, leader, last, durable, commit, applied, stateIsWhole: isStateIntact, repairUntil, transferee } =
+  const { role, term, vote, leader, last, durable, commit, applied, isStateIntact, repairUntil, transferee } =
     status;
   const stateText = isStateIntact ? "" : " state-not-whole";
   const repairs = repairUntil === undefined ? "" : ` repairs until=${describeId(repairUntil)}`;

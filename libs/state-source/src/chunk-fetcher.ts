@@ -38,7 +38,7 @@ interface PendingChunk {
   requested: number;
   arrived: number;
   /** The buffer for the complete chunk. It is allocated when the first part arrives and gives the size. */
-  whole: Uint8Array | undefined;
+  buffer: Uint8Array | undefined;
 }
 
 interface InFlightPart extends PartRange {
@@ -79,7 +79,7 @@ export class ChunkFetcher {
   fetch(sequence: number, settled: PendingChunk["settled"]): void {
     if (sequence > this.#lastSequence) return;
     if (this.#pendingChunks.size === 0) this.#progressAt = this.dependencies.clock.now();
-    this.#pendingChunks.add({ sequence, settled, requested: 0, arrived: 0, whole: undefined });
+    this.#pendingChunks.add({ sequence, settled, requested: 0, arrived: 0, buffer: undefined });
     this.#fillWindow();
   }
 
@@ -95,9 +95,9 @@ export class ChunkFetcher {
     for (const { bytes } of this.#inFlightParts) freeBytes -= bytes;
     for (const chunk of this.#pendingChunks)
       // Until its first part has arrived, nobody knows whether a chunk has more.
-      while (freeBytes > 0 && chunk.requested < (chunk.whole?.length ?? 1)) {
+      while (freeBytes > 0 && chunk.requested < (chunk.buffer?.length ?? 1)) {
         const offset = chunk.requested;
-        const bytes = Math.min(this.#window.partBytes, (chunk.whole?.length ?? Infinity) - offset);
+        const bytes = Math.min(this.#window.partBytes, (chunk.buffer?.length ?? Infinity) - offset);
         const part = { chunk, offset, bytes, requestedAt: 0, timer: undefined };
         chunk.requested += bytes;
         freeBytes -= bytes;
@@ -156,7 +156,7 @@ export class ChunkFetcher {
   }
 
   #onPart({ chunk, offset, bytes }: InFlightPart, received: ChunkPart): void {
-    const buffer = (chunk.whole ??= new Uint8Array(received.chunkBytes));
+    const buffer = (chunk.buffer ??= new Uint8Array(received.chunkBytes));
     if (
       received.chunkBytes !== buffer.length ||
       received.bytes.length !== bytes ||

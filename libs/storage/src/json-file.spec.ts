@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as z from "zod";
 import { StorageFormatError } from "./errors";
-import { CorruptJsonError, readJsonFile, readJsonFileIfWhole, writeJsonFile } from "./json-file";
+import { CorruptJsonError, readJsonFile, tryReadJsonFile, writeJsonFile } from "./json-file";
 import { ID, TEXTS_BY_ID } from "./json-ids";
 
 const KIND = { format: 1, schema: z.object({ id: ID, names: TEXTS_BY_ID.optional() }) };
@@ -51,6 +51,6 @@ describe("a JSON file", () => {
     writeFileSync(path, text);
     expect(() => readJsonFile(path, KIND)).toThrow(type);
     expect(() => readJsonFile(path, KIND)).toThrow(reason);
-    expect(readJsonFileIfWhole(path, KIND)).toBeUndefined();
+    expect(tryReadJsonFile(path, KIND)).toBeUndefined();
   });
 });

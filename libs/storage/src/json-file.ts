@@ -34,7 +34,7 @@ export function readJsonFile<T>(path: string, kind: JsonFormat<T>): T | undefine
  *
  * @returns `undefined` if it is missing, unreadable, corrupt or of a newer build.
  */
-export function readJsonFileIfWhole<T>(path: string, kind: JsonFormat<T>): T | undefined {
+export function tryReadJsonFile<T>(path: string, kind: JsonFormat<T>): T | undefined {
   try {
     return readJsonFile(path, kind);
   } catch {

@@ -38,7 +38,7 @@ export interface BrokerLink {
   /** True if messages to `subject` don't go through the broker at the moment. */
   isDirect?(subject: string): boolean;
   /** True if a message of this size can go to `subject` without fragmentation, although it is above the broker's limit. */
-  carriesWhole?(subject: string, bytes: number): boolean;
+  canSendUnfragmented?(subject: string, bytes: number): boolean;
   /** The bytes that wait in this process for the client that receives `subject`. */
   unreadBytes?(subject: string): number;
   /**
@@ -131,8 +131,8 @@ export abstract class LinkLayer implements Omit<BrokerLink, "send"> {
     return this.link.isDirect?.(subject) === true;
   }
 
-  carriesWhole(subject: string, bytes: number): boolean {
-    return this.link.carriesWhole?.(subject, bytes) === true;
+  canSendUnfragmented(subject: string, bytes: number): boolean {
+    return this.link.canSendUnfragmented?.(subject, bytes) === true;
   }
 
   unreadBytes(subject: string): number {

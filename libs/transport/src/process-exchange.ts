@@ -105,8 +105,8 @@ class ColocatedLink extends LinkLayer implements BrokerLink {
     super(link);
   }
 
-  override carriesWhole(subject: string, bytes: number): boolean {
-    return this.exchange.find(subject) !== undefined || super.carriesWhole(subject, bytes);
+  override canSendUnfragmented(subject: string, bytes: number): boolean {
+    return this.exchange.find(subject) !== undefined || super.canSendUnfragmented(subject, bytes);
   }
 
   send(

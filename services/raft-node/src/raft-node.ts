@@ -371,7 +371,7 @@ export class RaftNode {
 
   start(): void {
     this.#parts.start();
-    const { stateIsWhole, repairUntil } = this.#consensus.view().raft;
+    const { isStateIntact: stateIsWhole, repairUntil } = this.#consensus.view().raft;
     const { start, position, logger, onCorrupt: corrupt } = this.dependencies;
     if (repairUntil !== undefined && !this.#precedesRecovery(this.dependencies.membership)) {
       logger.error(
@@ -748,7 +748,7 @@ export class RaftNode {
       },
       repaired: (last) => {
         this.dependencies.logger.info("repaired: the log is as complete again as it was", { last });
-        if (this.#consensus.view().raft.stateIsWhole) this.#serve();
+        if (this.#consensus.view().raft.isStateIntact) this.#serve();
       },
       membershipApplied: (membership) => {
         this.#distributeMembership(membership);
@@ -830,7 +830,7 @@ export class RaftNode {
 
   /** Whether this member has followed a recovery, but lacks the source's entry. If the source is lost, these data must be able to fail over again. */
   get #awaitsRecovery(): boolean {
-    const { repairUntil, stateIsWhole } = this.raftStatus;
+    const { repairUntil, isStateIntact: stateIsWhole } = this.raftStatus;
     return stateIsWhole && repairUntil?.index === 0 && this.#precedesRecovery(this.#membership);
   }
 

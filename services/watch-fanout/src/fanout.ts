@@ -183,7 +183,7 @@ export class Fanout {
           void publishPayload(transport, subject, payload, { headers, lasting: true }),
         flush: () => this.#flush(),
         refuse: (reply, { text, ...failure }) => this.#refuse(reply, text, failure),
-        publishWhole: (subject, payload) => this.#publishUnsplit(subject, payload),
+        publishUnsplit: (subject, payload) => this.#publishUnsplit(subject, payload),
         publishJson: (inbox, payload, encoding) =>
           this.#publishUnsplit(inbox, payload, { "Content-Type": encoding }),
         sendHeartbeat: (heartbeat) => this.#sendHeartbeat(heartbeat),
@@ -419,7 +419,7 @@ export class Fanout {
     if (!isSendable(open.deliver) || hasWildcard(open.deliver))
       return this.#refuse(reply, "deliver must be a subject");
     const needsSingleMessage = !takesParts(message);
-    const request = { kind: "open", open, application, whole: needsSingleMessage, reply, trace: this.#traceOf(message) } as const;
+    const request = { kind: "open", open, application, needsSingleMessage, reply, trace: this.#traceOf(message) } as const;
     if (isPublic) this.#enqueueFairly(request, message);
     else this.#mailbox.tell(request);
   }

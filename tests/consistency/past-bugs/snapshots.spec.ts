@@ -27,7 +27,7 @@ describe("snapshots", () => {
     expect(one.did("discard-snapshot")).toEqual([]);
     expect(one.did("install-snapshot")).toEqual([{ kind: "install-snapshot", transfer: 1, index: 5 }]);
     one.step({ kind: "snapshot-installed", index: at(5) });
-    expect(one.status).toMatchObject({ applied: 5, stateIsWhole: true });
+    expect(one.status).toMatchObject({ applied: 5, isStateIntact: true });
     one.receive(2, offer(9, 4)); // now the newer one may come
     expect(one.did("fetch-snapshot").at(-1)).toMatchObject({ transfer: 4 });
   });

@@ -168,7 +168,7 @@ export abstract class Installation implements OperatedCluster {
 
   /** Waits until all members have their roles, all services are ready, and `doctor` says that a machine may be lost. */
   async untilHealthy(): Promise<void> {
-    await this.operator.untilWhole(namesOf(this.voters), namesOf(this.standbys));
+    await this.operator.untilConverged(namesOf(this.voters), namesOf(this.standbys));
     for (const unit of this.units) await this.untilReady(unit);
     await this.operator.untilDoctor(
       this.voters[0]!.name,

@@ -19,7 +19,7 @@ export class Members extends Installation {
         `--initial-backup-from=${this.profile.path("backups")}`,
         `--initial-backup-key-file=${this.profile.backupKey}`,
       );
-    await this.operator.untilWhole(namesOf(this.voters));
+    await this.operator.untilConverged(namesOf(this.voters));
     this.boot(this.machines);
   }
 

@@ -24,7 +24,7 @@ export class Services extends Installation {
         ...[`--name=${machine.name}`, `--cluster=${this.cluster}`, ...this.#identityFlags(machine)],
       );
     this.boot(this.machines);
-    await this.operator.untilWhole(this.names);
+    await this.operator.untilConverged(this.names);
   }
 
   protected services(): readonly Service[] {

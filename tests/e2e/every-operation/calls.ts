@@ -139,12 +139,12 @@ export const CALLS: Readonly<Record<OperationName, Call | ((scenario: Scenario) 
   },
   "etcdserverpb.Cluster/MemberPromote": async (scenario) => {
     scenario.members.start("m2", "--site=west");
-    await scenario.operator.untilWhole(["m1"], ["m2"]);
+    await scenario.operator.untilConverged(["m1"], ["m2"]);
     return ofSecondMember(scenario);
   },
   "etcdserverpb.Cluster/MemberList": {},
   "quorate.api.v1.Witness/Set": async ({ operator, witnessUrl }) => {
-    await operator.untilWhole(["m1", "m2"]);
+    await operator.untilConverged(["m1", "m2"]);
     return { body: { address: witnessUrl }, details: { address: witnessUrl } };
   },
   "quorate.api.v1.Witness/Remove": {},
@@ -160,12 +160,12 @@ export const CALLS: Readonly<Record<OperationName, Call | ((scenario: Scenario) 
     const standby = members.planOf("m3").peerUrl;
     await succeed(operator, "m1", "member", "add", "m3", "--learner", `--peer-urls=${standby}`);
     members.start("m3", "--site=east", "--standby", `--initial-cluster=m1=${first},m3=${standby}`);
-    await operator.untilWhole(["m1"], ["m3"]);
+    await operator.untilConverged(["m1"], ["m3"]);
     await untilSwitchable(operator, "m1", "east", ["m3"]);
     return { body: { site: "east" }, details: { site: "east", dryRun: "false" } };
   },
   "quorate.api.v1.Sites/Failover": async ({ members, operator }) => {
-    await operator.untilWhole(["m3"], ["m1"]);
+    await operator.untilConverged(["m3"], ["m1"]);
     await operator.untilStored("m1", await operator.write("m3"));
     await members.kill("m3");
     await untilLeaderMissed(operator, "m1");

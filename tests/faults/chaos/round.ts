@@ -93,7 +93,7 @@ export function runRound(options: RoundOptions, onProgress: (line: string) => vo
       play: ({ history, loads, onProgress: record }) => {
         const context: Scene = { cluster, prng: seededPrng(seed), compact: () => history.compact() };
         const schedule = { faults, durationMs: options.seconds * 1000, faultMsMax, isSequential };
-        return runSchedule(schedule, context, { onProgress: record, whole: () => loads.renew() });
+        return runSchedule(schedule, context, { onProgress: record, onHealthy: () => loads.renew() });
       },
       exitViolations: (faultCounts) => exitViolations(cluster, faultCounts),
     };

@@ -18,7 +18,7 @@ export interface ScheduleEvents {
   /** Called with a line of text for each step. */
   readonly onProgress: (line: string) => void;
   /** Called when all faults have ended and the cluster takes writes. */
-  readonly whole: () => Promise<void>;
+  readonly onHealthy: () => Promise<void>;
 }
 
 const WARM_UP_MS = 5000;
@@ -62,7 +62,7 @@ export async function runSchedule(
     context.cluster.healAll();
     await context.cluster.untilWritable(WRITABLE_WITHIN_MS);
     events.onProgress(`period ${period}: whole, writable after ${Math.round(performance.now() - from)} ms`);
-    await events.whole();
+    await events.onHealthy();
     await pause(randomInteger(prng, ...PAUSE_RANGE_MS));
   }
   return faultCounts;

@@ -58,7 +58,7 @@ async function play(seed: number, network: TestNetwork, cluster: KeptMembers, { 
     ]);
     await network.heal();
     note("healed");
-    await cluster.untilWhole(WITHIN_MS);
+    await cluster.untilHealthy(WITHIN_MS);
     await loads.renew();
     await loads.waitForSuccesses(20, WITHIN_MS);
   }
@@ -83,7 +83,7 @@ describeWithNetwork("three sites that are 40 ms apart", () => {
           const cluster = await startSites(network, subnet, await MemberCluster.plan({ members: 3 }));
           return {
             cluster,
-            ready: () => cluster.untilWhole(WITHIN_MS),
+            ready: () => cluster.untilHealthy(WITHIN_MS),
             callEveryMs: 200,
             play: (parts) => play(seed, network, cluster, parts),
             exitViolations: () =>

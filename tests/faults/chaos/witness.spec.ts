@@ -115,7 +115,7 @@ async function untilOneServes(cluster: KeptMembers): Promise<void> {
 async function untilProtected(cluster: KeptMembers): Promise<void> {
   // After several claims in a row, the leader waits 60 election timeouts before it renews the object. So that has a wait of its own.
   await untilWitnessOpen(cluster);
-  await cluster.untilWhole(WITHIN_MS);
+  await cluster.untilHealthy(WITHIN_MS);
   // A slow claim may have arrived meanwhile.
   await untilWitnessOpen(cluster);
 }

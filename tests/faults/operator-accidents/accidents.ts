@@ -33,7 +33,7 @@ export async function rollBackPastStart(site: Site): Promise<string> {
   const rollBack = snapshotDisk(site, third);
   site.start(third);
   await operator.write(third);
-  await operator.untilWhole(names);
+  await operator.untilConverged(names);
   await site.kill(third);
   rollBack();
   await operator.write(first);
@@ -52,7 +52,7 @@ export async function healRolledBackDisk(site: Site): Promise<void> {
   await site.kill(first);
   await operator.write(second);
   site.start(first);
-  await operator.untilWhole(names);
+  await operator.untilConverged(names);
 }
 
 /**
@@ -78,7 +78,7 @@ export async function keepWritesOfOnlyHolder(site: Site, keptPath: string): Prom
   await operator.write(rolledBack);
 
   site.start(holder);
-  await operator.untilWhole(names);
+  await operator.untilConverged(names);
   await readKeptWrites(operator, rolledBack, { holder, path: keptPath, writes });
   await operator.untilHealthy(names);
   expect(site.logOf(holder).match(/.*(?:a bug|are corrupt).*/g)).toBeNull();

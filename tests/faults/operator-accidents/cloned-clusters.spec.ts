@@ -204,7 +204,7 @@ describe("former members that have acknowledged writes after a recovery", () => 
 
       start(cluster, "m2", "m3");
       await cluster.untilLogged("m1", "the recovery is cancelled");
-      await operator.untilWhole(THREE);
+      await operator.untilConverged(THREE);
       for (const name of THREE) expect((await operator.untilListed(name)).keys).toContain(key);
     },
   );
@@ -300,7 +300,7 @@ describe("a forced member beside a majority of five", () => {
     await members.wipe("m2");
     replan(cluster, "m2", ["--join", members.planOf("m1").peerUrl]);
     members.start("m2");
-    await operator.untilWhole(["m1", "m2"]);
+    await operator.untilConverged(["m1", "m2"]);
 
     start(cluster, "m3", "m4");
     await cluster.untilLogged("m1", "TWO CLUSTERS");
@@ -319,7 +319,7 @@ describe("two members that get each other's volumes", () => {
       await cluster.kill("m1", "m2");
       swap(cluster.pathOf("m1"), cluster.pathOf("m2"));
       start(cluster, "m1", "m2");
-      await operator.untilWhole(THREE);
+      await operator.untilConverged(THREE);
     };
     const isNamed = ({ problems }: { problems: string }): boolean =>
       problems.includes("each other's data directories");
@@ -328,7 +328,7 @@ describe("two members that get each other's volumes", () => {
     await cluster.kill("m1");
     await members.wipe("m1");
     members.start("m1");
-    await operator.untilWhole(THREE);
+    await operator.untilConverged(THREE);
 
     await swapVolumes();
     expect(isNamed(await operator.untilHealthy(THREE))).toBe(false);

@@ -43,7 +43,7 @@ function startJoining({ members }: MemberSite, name: string, through: string): v
 /** Lets m2 and m3 join the only initial member. */
 async function grow(site: MemberSite): Promise<void> {
   for (const name of ["m2", "m3"]) startJoining(site, name, "m1");
-  await site.operator.untilWhole(site.names);
+  await site.operator.untilConverged(site.names);
 }
 
 describe("the only initial member of a grown cluster", () => {
@@ -220,7 +220,7 @@ describe("members without --auto-heal", () => {
       await operator.write("m1");
 
       site.start("m2", "m3");
-      await operator.untilWhole(names);
+      await operator.untilConverged(names);
       await readKeptWrites(operator, "m1", {
         holder: "m2",
         path: cluster.pathOf("m2", "former-1", "member"),
@@ -260,7 +260,7 @@ whereEtcdIsInstalled("members that were recovered, and later restored from a sna
         rmSync(restored, { recursive: true });
       }
       site.start(...names);
-      await operator.untilWhole(names);
+      await operator.untilConverged(names);
     };
     const setAside = (): string[][] =>
       names.map((name) => readdirSync(site.diskOf(name)).filter((entry) => entry.startsWith("former-")));

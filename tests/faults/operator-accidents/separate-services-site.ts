@@ -33,7 +33,7 @@ export class ApartSite implements Site, OperatedCluster, AsyncDisposable {
   async found(): Promise<void> {
     await this.operator.enableUsers("n1");
     await this.operator.write("n1");
-    await this.operator.untilWhole(this.names);
+    await this.operator.untilConverged(this.names);
   }
 
   gatewayOf(name: string): string {

@@ -65,7 +65,7 @@ describe("services apart", () => {
         await site.kill("n3", ...restarted);
         wipe(site, "n3");
         site.start("n3", ...restarted);
-        await site.operator.untilWhole(site.names);
+        await site.operator.untilConverged(site.names);
       }
     },
   );

@@ -53,7 +53,7 @@ describe.each(["their own brokers", "--nats-url"])("members", (brokers) => {
   walk("cancel a recovery that nobody has used", brokers, async (cluster) => {
     const ofOld = await serveOn(cluster);
     cluster.members.start("m1");
-    await cluster.operator.untilWhole(cluster.names);
+    await cluster.operator.untilConverged(cluster.names);
     expect((await cluster.operator.untilListed("m1")).keys).toContain(ofOld.key);
   });
 
@@ -62,7 +62,7 @@ describe.each(["their own brokers", "--nats-url"])("members", (brokers) => {
     const { ofOld } = await split(cluster);
     expect(await cluster.recover("m1", undefined, "--keep")).toMatchObject({ exitCode: 0 });
     operator.giveUp([ofOld]);
-    await operator.untilWhole(cluster.names);
+    await operator.untilConverged(cluster.names);
     expect((await operator.untilListed("m2")).keys).not.toContain(ofOld.key);
     await operator.untilDoctor("m2", "name the lost write", ({ problems }) =>
       problems.includes(`revision ${ofOld.revision}`),
@@ -74,7 +74,7 @@ describe.each(["their own brokers", "--nats-url"])("members", (brokers) => {
     const { ofNew } = await split(cluster);
     expect(await cluster.recover("m2", undefined, "--keep", "--use=m2")).toMatchObject({ exitCode: 0 });
     operator.giveUp([ofNew]);
-    await operator.untilWhole(cluster.names);
+    await operator.untilConverged(cluster.names);
     expect((await operator.untilListed("m1")).keys).not.toContain(ofNew.key);
     expect((await operator.write("m1")).revision).toBeGreaterThan(ofNew.revision);
   });

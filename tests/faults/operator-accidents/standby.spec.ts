@@ -57,11 +57,11 @@ describe("a standby site", () => {
         };
         const command = succeed(operator, "m1", "site", "switch", to).finally(() => (isOver = true));
         await Promise.all([command, ...cluster.names.map(load)]);
-        await operator.untilWhole(sites[to], sites[from]);
+        await operator.untilConverged(sites[to], sites[from]);
         await operator.until("a standby to be ready", () => operator.isReady(sites[from][0]!));
       }
       await succeed(operator, "m1", "site", "switch", "west", "east");
-      await operator.untilWhole(cluster.names, []);
+      await operator.untilConverged(cluster.names, []);
       revisions.sort((a, b) => a - b);
       expect(revisions.at(-1)! - revisions[0]!).toBe(revisions.length - 1);
       for (const watch of watches) {
@@ -109,7 +109,7 @@ describe("a standby site", () => {
       expect((await operator.quorate("m2", "site", "failover")).stderr).toContain("no terminal");
       const said = await succeed(operator, "m2", "site", "failover", "--yes", `--user=${ROOT_LOGIN}`);
       expect(said).toContain(`May be lost: writes after revision ${last.revision} that have not reached m3`);
-      await operator.untilWhole(["m2", "m3"], ["m1"]);
+      await operator.untilConverged(["m2", "m3"], ["m1"]);
       for (const name of ["m2", "m3"])
         expect(readdirSync(cluster.pathOf(name)).join()).not.toContain("former");
       const first = await operator.write("m2");
@@ -136,7 +136,7 @@ describe("a standby site", () => {
       for (const name of ["m2", "m3"]) members.signal(name, "SIGCONT");
       await untilSwitchable(operator, "m1", "east", ["m2", "m3"]);
       await succeed(operator, "m1", "site", "switch", "east");
-      await operator.untilWhole(["m2", "m3"], ["m1"]);
+      await operator.untilConverged(["m2", "m3"], ["m1"]);
     },
     TEST_MS,
   );
@@ -165,7 +165,7 @@ describe("a standby site", () => {
       );
       expect((await operator.write(other)).revision).toBeGreaterThan(lost.revision);
       members.start(source);
-      await operator.untilWhole(["m2", "m3"], ["m1"]);
+      await operator.untilConverged(["m2", "m3"], ["m1"]);
       await cluster.untilLogged(source, `keeps the last revisions up to ${lost.revision},`);
     },
     TEST_MS,
@@ -201,7 +201,7 @@ describe("a standby site", () => {
       site.start(...names);
       await untilSwitchable(operator, "n1", "west", names);
       await succeed(operator, "n1", "site", "switch", "west");
-      await operator.untilWhole(names, standbys);
+      await operator.untilConverged(names, standbys);
     },
     TEST_MS,
   );

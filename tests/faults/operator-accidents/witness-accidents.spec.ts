@@ -86,7 +86,7 @@ describe("two members with a witness", () => {
       stdout: expect.stringContaining("No acknowledged write is missing: m1 stopped in order"),
     });
     for (const name of BOTH) members.start(name);
-    await operator.untilWhole(BOTH);
+    await operator.untilConverged(BOTH);
     expect(recovery.stdout).not.toMatch(/LOST|May be lost/);
   });
 

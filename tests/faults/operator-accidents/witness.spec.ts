@@ -113,7 +113,7 @@ describe("two members with a witness", () => {
       expect(readdirSync(second)).toEqual([]);
       await operator.write("m2");
       members.start("m1");
-      await operator.untilWhole(BOTH);
+      await operator.untilConverged(BOTH);
       expect(await succeed(operator, "m2", "witness")).toBe("The cluster has no witness.\n");
     },
     TEST_MS,

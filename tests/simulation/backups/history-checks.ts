@@ -16,7 +16,7 @@ export function checkBranch(world: World, backup: TrueBackup): void {
       !timeline.inherits(other.state) &&
       // An agent may finish a backup of the data from before a rollback.
       !other.state.life.inherits(backup.state) &&
-      world.ledger.isWhole(other, "manifest"),
+      world.ledger.isIntact(other, "manifest"),
   );
   if (abandoned !== undefined)
     world.report(`${backup.id} is in one history with ${abandoned.id}, which a rollback has abandoned`);

@@ -85,17 +85,17 @@ export class Ledger {
 
   /** The backups whose manifests and data can be read. */
   get usable(): TrueBackup[] {
-    return this.stored.filter((backup) => this.isWhole(backup, "manifest") && this.isWhole(backup, "data"));
+    return this.stored.filter((backup) => this.isIntact(backup, "manifest") && this.isIntact(backup, "data"));
   }
 
   /** True if all blobs of all stored backups can be read. */
   get isSound(): boolean {
     if ([...this.target.blobs.keys()].some((name) => this.target.isRefused(name))) return false;
-    return this.stored.every((backup) => ["manifest", "data"].every((part) => this.isWhole(backup, part)));
+    return this.stored.every((backup) => ["manifest", "data"].every((part) => this.isIntact(backup, part)));
   }
 
   /** Whether a blob can be read with the agents' key file. */
-  isWhole(backup: TrueBackup, part: string): boolean {
+  isIntact(backup: TrueBackup, part: string): boolean {
     const name = blobOf(backup, part);
     const keyId = backup.manifest.encryption?.keyId;
     const blob = this.target.blobs.get(name);

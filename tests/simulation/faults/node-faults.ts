@@ -16,7 +16,7 @@ export function mayLose({ members, configuration, reliesOnWitness, isProtected }
   const votersMin =
     reliesOnWitness && members.some(({ awaitsRemoval }) => awaitsRemoval) ? VOTERS_MIN + 1 : usualMin;
   return members.every(
-    ({ isWhole, isRepairing, mayBeHeld, failsEntries, voters }) =>
+    ({ hasIntactState: isWhole, isRepairing, mayBeHeld, failsEntries, voters }) =>
       isWhole && !isRepairing && !mayBeHeld && !failsEntries && voters >= votersMin,
   );
 }

@@ -8,7 +8,7 @@ import { chosen, DONE, others, victimOf, type Begin, type End, type World } from
 const RARE_STATES: readonly (readonly [RareState, (member: SimulatedMember) => boolean])[] = [
   ["a change of the voters was cut while a member was held", ({ isHeld }) => isHeld],
   ["a change of the voters was cut while a member was in repair", ({ isRepairing }) => isRepairing],
-  ["a change of the voters was cut while a member was damaged", ({ isWhole }) => !isWhole],
+  ["a change of the voters was cut while a member was damaged", ({ hasIntactState: isWhole }) => !isWhole],
   ["a change of the voters was cut while a member fetched a snapshot", ({ isFetching }) => isFetching],
 ];
 

@@ -27,7 +27,7 @@ describe("a cluster of the last release", () => {
         await succeed(operator, "m2", "site", "failover", "--yes");
         await operator.write("m2");
         start(cluster, "m3", programOf(followerBuild));
-        await operator.untilWhole(["m2", "m3"], ["m1"]);
+        await operator.untilConverged(["m2", "m3"], ["m1"]);
         start(cluster, "m1", programOf(followerBuild));
         await untilSwitchable(operator, "m2", "west", ["m1"]);
       },
@@ -50,7 +50,7 @@ describe("a cluster of the last release", () => {
         expect(await cluster.recover("m1", programOf(survivorBuild))).toMatchObject({ exitCode: 0 });
         await operator.write("m1");
         for (const name of ["m2", "m3"]) members.start(name);
-        await operator.untilWhole(names);
+        await operator.untilConverged(names);
       },
     );
 });

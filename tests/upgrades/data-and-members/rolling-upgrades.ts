@@ -75,7 +75,7 @@ export function declareRollingUpgrades(release: ReleasedBuild): void {
     const replace = async (name: string): Promise<void> => {
       const before = await ids();
       await upgrade(cluster, name, async () => {
-        await operator.untilWhole(ALL);
+        await operator.untilConverged(ALL);
         await operator.lead(name);
       });
       expect([await ids(), await versionAt(cluster, name)]).toEqual([before, "12"]);
@@ -87,7 +87,7 @@ export function declareRollingUpgrades(release: ReleasedBuild): void {
       await members.kill(name);
       await members.wipe(name);
       members.start(name);
-      await operator.untilWhole(ALL);
+      await operator.untilConverged(ALL);
       expect(await operator.idOf(name)).not.toBe(before);
     };
 

@@ -71,7 +71,7 @@ describe("this build opens directories of 10c51d1d", () => {
       start(cluster, "m1", present);
       expect((await operator.write("m1")).revision).toBeGreaterThan(order.revision);
       start(cluster, "m2", present);
-      await operator.untilWhole(["m1", "m2"]);
+      await operator.untilConverged(["m1", "m2"]);
       expect(existsSync(path("former-1/member/raft"))).toBe(true);
     });
 
@@ -89,7 +89,7 @@ describe("this build opens directories of 10c51d1d", () => {
       for (const flags of [["--force-new-cluster"], []]) {
         await members.kill("m1");
         start(cluster, "m1", present, ...flags);
-        await operator.untilWhole(["m1"]);
+        await operator.untilConverged(["m1"]);
         expect(await operator.untilListed("m1")).toEqual(forced);
       }
     },
@@ -136,7 +136,7 @@ describe.each([
       const askedId = moment.startsWith("admission") ? admission().memberId : undefined;
 
       for (const name of ALL) start(cluster, name, present);
-      await operator.untilWhole(ALL);
+      await operator.untilConverged(ALL);
       await operator.write("m3");
       const id = await operator.idOf("m3");
       expect(id).not.toBe(formerId);
@@ -163,7 +163,7 @@ describe.each([
       await etcd.end("m1", "SIGKILL");
 
       start(cluster, "m1", present);
-      await operator.untilWhole(["m1"]);
+      await operator.untilConverged(["m1"]);
       expect((await operator.untilListed("m1")).clusterId).toBe(clusterId);
       expect(members.logOf("m1")).toContain("going on from the prepared data");
       expect(members.logOf("m1")).not.toContain("the prepared data are not used");
@@ -179,7 +179,7 @@ describe.each([
       for (const program of [build.program, present, present]) {
         start(cluster, "m1", program);
         await operator.write("m1");
-        await operator.untilWhole(["m1"]);
+        await operator.untilConverged(["m1"]);
         expect((await operator.untilListed("m1")).clusterId).toBe(clusterId);
         await members.kill("m1");
       }

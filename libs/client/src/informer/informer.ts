@@ -7,7 +7,7 @@ import { QuorateError } from "../errors";
 import { bytesOf, type Bytes } from "../values/bytes";
 import { everyKey, rangeOf, type KeyRange } from "../values/key-range";
 import { rangePages, type RangeCall } from "../kv/range-pages";
-import { givenWholeNumber } from "../values/whole-number";
+import { requireWholeNumber } from "../values/whole-number";
 import { withDeadline } from "../calls/abort";
 import { newWatchConnection, NO_STREAM, type WatchPorts } from "../watch/new-watch-connection";
 import { watchEvent } from "../watch/watch";
@@ -197,7 +197,7 @@ export class Informer<T> implements AsyncDisposable {
    * @throws The signal's reason, or the error that ended the informer.
    */
   async waitFor(revision: number, options: WaitOptions = {}): Promise<void> {
-    givenWholeNumber("revision", revision);
+    requireWholeNumber("revision", revision);
     WAIT_FOR_CALL.check(options);
     if (this.#failure !== undefined) throw this.#failure;
     if (revision <= this.#revision) return;

@@ -16,7 +16,7 @@ import {
   type PutOptions,
   type RangeOptions,
 } from "./requests";
-import { givenId, givenWholeNumber } from "../values/whole-number";
+import { givenId, requireWholeNumber } from "../values/whole-number";
 import { CallDeclaration } from "../calls/options";
 import type { WrittenKeys } from "../calls/write-order";
 
@@ -65,17 +65,17 @@ export const compare = {
   version: (keys: Bytes | KeyRange, operator: CompareOperator, version: number): Condition =>
     condition(keys, operator, {
       target: CompareTarget.VERSION,
-      version: givenWholeNumber("version", version),
+      version: requireWholeNumber("version", version),
     }),
   createRevision: (keys: Bytes | KeyRange, operator: CompareOperator, revision: number): Condition =>
     condition(keys, operator, {
       target: CompareTarget.CREATE,
-      createRevision: givenWholeNumber("revision", revision),
+      createRevision: requireWholeNumber("revision", revision),
     }),
   modRevision: (keys: Bytes | KeyRange, operator: CompareOperator, revision: number): Condition =>
     condition(keys, operator, {
       target: CompareTarget.MOD,
-      modRevision: givenWholeNumber("revision", revision),
+      modRevision: requireWholeNumber("revision", revision),
     }),
   value: (keys: Bytes | KeyRange, operator: CompareOperator, value: Bytes): Condition =>
     condition(keys, operator, { target: CompareTarget.VALUE, value: bytesOf(copyIfBytes(value)) }),

@@ -6,15 +6,15 @@ import { invalidArgument } from "../errors";
  *
  * @throws {QuorateError} `value` isn't a safe integer, so the server would get a different number.
  */
-export function wholeNumber(name: string, value: number | undefined): number {
+export function checkWholeNumber(name: string, value: number | undefined): number {
   if (value === undefined || Number.isSafeInteger(value)) return value ?? 0;
   throw invalidArgument(`${name} must be a whole number below 2^53, not ${described(value)}`);
 }
 
 /** Like {@link checkWholeNumber}, for an argument that must be given. */
-export function givenWholeNumber(name: string, value: number): number {
+export function requireWholeNumber(name: string, value: number): number {
   if (value === undefined) throw invalidArgument(`${name} is undefined: give a whole number`);
-  return wholeNumber(name, value);
+  return checkWholeNumber(name, value);
 }
 
 /** Checks the id of a lease or a member, which has 64 bits. */

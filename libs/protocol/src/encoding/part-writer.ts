@@ -32,7 +32,7 @@ export class PartWriter {
   }
 
   /** Takes the only part of a message that fills it exactly. Nothing may be written after that. */
-  takeWhole(): Uint8Array {
+  takeOnlyPart(): Uint8Array {
     invariant(this.#used === this.partBytes && this.#fullParts.length === 0, "the size of a message is known");
     const part = this.#part;
     this.#part = EMPTY;

@@ -39,7 +39,7 @@ interface FieldRun {
   readonly end: number;
   /** The position of the last occurrence's content, if it has a length. */
   readonly content: number;
-  readonly isWhole: boolean;
+  readonly isSingleOccurrence: boolean;
 }
 
 function* messageChunks(type: Type, bytes: Uint8Array, options: JsonOutputOptions): Generator<Uint8Array, void> {
@@ -56,7 +56,7 @@ function* messageChunks(type: Type, bytes: Uint8Array, options: JsonOutputOption
       yield Buffer.from("]");
       openList = undefined;
     }
-    const isLarge = run.end - run.content > CHUNK_BYTES && run.isWhole;
+    const isLarge = run.end - run.content > CHUNK_BYTES && run.isSingleOccurrence;
     if (isLarge && field.resolvedType !== null) {
       const name =
         openList === field ? "," : `${separator}${JSON.stringify(field.name)}:${field.repeated ? "[" : ""}`;
@@ -98,7 +98,7 @@ function* fieldRuns(type: Type, bytes: Uint8Array): Generator<FieldRun, void> {
     const end = reader.pos;
     const extendsRun = run !== undefined && run.field === field && end - run.start <= CHUNK_BYTES;
     if (run !== undefined && !extendsRun) yield run;
-    run = extendsRun ? { ...run!, end, isWhole: false } : { field, start, end, content: contentStart, isWhole: true };
+    run = extendsRun ? { ...run!, end, isSingleOccurrence: false } : { field, start, end, content: contentStart, isSingleOccurrence: true };
   }
   if (run !== undefined) yield run;
 }

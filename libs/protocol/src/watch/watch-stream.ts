@@ -167,7 +167,7 @@ export function encodeWatchDelivery(message: WatchDeliveryMessage): Uint8Array {
   for (const trace of traces) writer.bytes(13, trace);
   writer.number(14, lineageMark);
   writer.number(15, cutOff);
-  return writer.takeWhole();
+  return writer.takeOnlyPart();
 }
 
 type EventsItem = Extract<WatchItem, { kind: "events" }>;

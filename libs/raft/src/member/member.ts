@@ -29,7 +29,7 @@ export class RaftMember {
   readonly contradiction: Contradiction;
   readonly witness: Witness;
   /** False while the applied state is corrupt or being replaced. The member then doesn't campaign. */
-  stateIsWhole: boolean;
+  isStateIntact: boolean;
   /** How far the shell has read entries that can't be applied yet, and what it found. See the input `apply-paused`. */
   readAhead: { readonly readUpTo: LogIndex; readonly changes: number } | undefined;
   /** The ticks since this member last knew a leader, or since its start. */
@@ -69,7 +69,7 @@ export class RaftMember {
     this.repair = new Repair(start.repairUntil, start.applied);
     this.contradiction = new Contradiction(STALE_CANDIDATE_TIMEOUTS * options.electionTimeoutTicks);
     this.witness = new Witness(options, this);
-    this.stateIsWhole = start.applied >= start.compacted.index;
+    this.isStateIntact = start.applied >= start.compacted.index;
     this.#term = start.hardState.term;
     this.#vote = start.hardState.vote;
     invariant(this.log.lastTerm <= this.#term, "the term is at least that of the last entry");
@@ -123,7 +123,7 @@ export class RaftMember {
 
   /** True if this member could lead once it has applied all committed entries. */
   get mayLead(): boolean {
-    return this.isVoter && this.stateIsWhole && !this.repair.active;
+    return this.isVoter && this.isStateIntact && !this.repair.active;
   }
 
   /** True if a candidate whose log ends with `last` has all entries that this member has or had. */

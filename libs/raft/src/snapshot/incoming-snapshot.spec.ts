@@ -111,7 +111,7 @@ describe("a member that is offered a snapshot", () => {
       stage(one);
       one.clear();
       offer(one, 8);
-      expect([one.status.compacted, one.status.stateIsWhole, one.did("fetch-snapshot")]).toEqual([
+      expect([one.status.compacted, one.status.isStateIntact, one.did("fetch-snapshot")]).toEqual([
         6,
         true,
         [],

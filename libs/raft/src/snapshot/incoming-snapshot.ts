@@ -93,7 +93,7 @@ export class IncomingSnapshot {
       if (snapshot.index < this.#applier.applied) return undefined;
     } else if (snapshot.index < log.compacted.index) {
       return undefined; // the log starts later, so entries between the two would be missing
-    } else if (this.#member.stateIsWhole && snapshot.index <= this.#applier.applied) {
+    } else if (this.#member.isStateIntact && snapshot.index <= this.#applier.applied) {
       return log.commit; // the state is already as new
     }
     const pending = this.#pending;
@@ -153,13 +153,13 @@ export class IncomingSnapshot {
     this.#pending = NONE;
     this.#applier.resume(index);
     this.#member.log.applied(index);
-    this.#member.stateIsWhole = true;
+    this.#member.isStateIntact = true;
     this.#isRequested = false;
     return pending.snapshot.configuration;
   }
 
   get #keepsState(): boolean {
-    return this.#member.stateIsWhole && !this.#isRequested;
+    return this.#member.isStateIntact && !this.#isRequested;
   }
 
   /** Restarts the log after the staged snapshot. If the missing entries have arrived as appends meanwhile, the snapshot is discarded instead. */
@@ -178,7 +178,7 @@ export class IncomingSnapshot {
     const restart = { snapshot, keepsEntries: log.contains(snapshot) };
     const writeId = this.#member.restartLog(restart);
     this.#applier.suspend();
-    this.#member.stateIsWhole = false;
+    this.#member.isStateIntact = false;
     this.#pending = { kind: "writing", transfer, snapshot, writeId };
   }
 }

@@ -98,7 +98,7 @@ export class RandomCluster {
 
   cure(member: SimulatedMember): void {
     if (!member.isBlocked) return member.cure();
-    if (member.raft.status().stateIsWhole) this.checker.resumes(member);
+    if (member.raft.status().isStateIntact) this.checker.resumes(member);
     this.guard(member, () => member.cure());
   }
 
@@ -224,7 +224,7 @@ export class RandomCluster {
       else if (choice < 14) member.completeFetch();
       else if (choice < 17) this.snapshotWork(member, !randomChance(this.prng, 0.2));
       else if (choice < 18 && randomChance(this.prng, 0.1)) member.giveUpViews();
-      else if (member.raft.status().stateIsWhole) this.crashes.syncState(member);
+      else if (member.raft.status().isStateIntact) this.crashes.syncState(member);
     });
   }
 
@@ -288,7 +288,7 @@ export class RandomCluster {
   #recordStateInPartition(member: SimulatedMember): void {
     if (!member.running) return;
     const { occurrences } = this;
-    const { repairUntil, stateIsWhole: isStateIntact } = member.raft.status();
+    const { repairUntil, isStateIntact } = member.raft.status();
     if (member.isBlocked) occurrences.record("change and cut, while a member is held");
     if (repairUntil !== undefined) occurrences.record("change and cut, while a member is in repair");
     if (!isStateIntact) occurrences.record("change and cut, while a member is damaged");

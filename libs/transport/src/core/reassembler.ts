@@ -52,7 +52,7 @@ class IncompleteMessage implements RequestInParts {
   subject = "";
   reply: string | undefined = undefined;
   headers: Headers | undefined = undefined;
-  readonly whole: Uint8Array;
+  readonly payload: Uint8Array;
   readonly #hasPart: Uint8Array;
   #missingParts: number;
 
@@ -63,7 +63,7 @@ class IncompleteMessage implements RequestInParts {
     readonly giveUp: () => void,
   ) {
     this.host = fragmenterOf(first);
-    this.whole = new Uint8Array(first.bytes);
+    this.payload = new Uint8Array(first.bytes);
     this.#hasPart = new Uint8Array(first.total);
     this.#missingParts = first.total;
   }
@@ -85,7 +85,7 @@ class IncompleteMessage implements RequestInParts {
     if (this.#hasPart[part] === 1) return;
     const offset = part === total - 1 ? bytes - payload.length : part * payload.length;
     if (offset < 0 || offset + payload.length > bytes) return;
-    this.whole.set(payload, offset);
+    this.payload.set(payload, offset);
     this.#hasPart[part] = 1;
     this.#missingParts -= 1;
   }
@@ -153,11 +153,11 @@ export class Reassembler {
       return undefined;
     }
     this.#remove(incomplete);
-    if (crc32(incomplete.whole) !== fragment.crc32) {
+    if (crc32(incomplete.payload) !== fragment.crc32) {
       this.#dropped += 1;
       return undefined;
     }
-    const { subject, reply, headers, whole: payload } = incomplete;
+    const { subject, reply, headers, payload } = incomplete;
     return { subject, reply, headers, payload, isLasting: true };
   }
 

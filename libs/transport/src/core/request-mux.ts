@@ -67,7 +67,7 @@ export class RequestMux {
   ): void {
     const { link, fragmenter, scheduler } = this.dependencies;
     const { messageBytesMax } = this.options;
-    const isUnfragmented = !fragmenter.mustSplit(payload) || link.carriesWhole?.(subject, payload.length) === true;
+    const isUnfragmented = !fragmenter.mustSplit(payload) || link.canSendUnfragmented?.(subject, payload.length) === true;
     if (payload.length > messageBytesMax) throw new MessageTooLargeError(payload.length, messageBytesMax);
     if (!link.connected || this.#pending.size >= this.options.requestsMax) {
       scheduler.post(() => callback({ kind: "not-sent" }));

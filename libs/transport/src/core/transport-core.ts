@@ -141,7 +141,7 @@ export class TransportCore implements Transport {
   publish(subject: string, payload: Uint8Array, options?: PublishOptions): boolean {
     if (options?.whole === true) return this.#publishUnfragmented(subject, payload, options);
     const { length } = payload;
-    if (!this.#fragmenter.mustSplit(payload) || this.#link.carriesWhole?.(subject, length) === true)
+    if (!this.#fragmenter.mustSplit(payload) || this.#link.canSendUnfragmented?.(subject, length) === true)
       return this.#link.send(subject, payload, options?.reply, options?.headers, options?.lasting);
     if (payload.length > this.#messageBytesMax) return this.#publishDeferred(subject, payload, options);
     return this.#fragmenter.split(payload, false).every((part) => this.#sendPart(subject, part, options));

@@ -98,7 +98,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     }, onRespondersLost);
   }
 
-  override carriesWhole(subject: string, bytes: number): boolean {
+  override canSendUnfragmented(subject: string, bytes: number): boolean {
     return bytes <= UNFRAGMENTED_BYTES_MAX && this.#sessionFor(subject, this.#routes.get(subject))?.isSlow === false;
   }
 

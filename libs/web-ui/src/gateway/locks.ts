@@ -18,7 +18,7 @@ const LARGE_SEARCH_EVERY_MS = 30_000;
 export interface Search {
   readonly names: readonly string[];
   /** False if there may be more locks than were found. */
-  readonly isWhole: boolean;
+  readonly isComplete: boolean;
 }
 
 export interface Contender {
@@ -56,13 +56,13 @@ export class LockSearch {
     if (this.#cachedResult && performance.now() - this.#cachedResult.at < LARGE_SEARCH_EVERY_MS) return this.#cachedResult.found;
     const keyResult = await searchKeys(this.prefix, this.rights.readable, signal);
     // A long list of leases is read only once. Without a leader, leases can't be read at all.
-    if (!keyResult.isWhole && this.rights.readsAll && this.#leaseResult?.isWhole !== false)
+    if (!keyResult.isComplete && this.rights.readsAll && this.#leaseResult?.isComplete !== false)
       this.#leaseResult = await searchLeases(signal).catch(() => undefined);
     const allNames = new Set([...keyResult.names, ...(this.#leaseResult?.names ?? [])]);
     const names = [...allNames].filter((name) => `${name}/`.startsWith(this.prefix)).sort();
-    const isComplete = (keyResult.isWhole || this.#leaseResult?.isWhole === true) && names.length <= QUEUES_MAX;
-    const result = { names: names.slice(0, QUEUES_MAX), isWhole: isComplete };
-    this.#cachedResult = keyResult.isWhole ? undefined : { found: result, at: performance.now() };
+    const isComplete = (keyResult.isComplete || this.#leaseResult?.isComplete === true) && names.length <= QUEUES_MAX;
+    const result = { names: names.slice(0, QUEUES_MAX), isComplete };
+    this.#cachedResult = keyResult.isComplete ? undefined : { found: result, at: performance.now() };
     return result;
   }
 }
@@ -81,9 +81,9 @@ async function searchKeys(
     const { kvs = [], more } = await call<RangeJson>("kv/range", request, { signal });
     names = names.concat(kvs.flatMap(({ key, lease = "0" }) => contenderName(decodedKey(key), lease) ?? []));
     limit -= kvs.length;
-    if (more === true || limit === 0) return { names, isWhole: false };
+    if (more === true || limit === 0) return { names, isComplete: false };
   }
-  return { names, isWhole: ranges.length <= RANGES_MAX };
+  return { names, isComplete: ranges.length <= RANGES_MAX };
 }
 
 /** Scans the keys of the oldest and the newest leases. A store with many keys often has few leases. */
@@ -99,7 +99,7 @@ async function searchLeases(signal: AbortSignal): Promise<Search> {
       }
   };
   await Promise.all(Array.from({ length: LEASE_READ_CONCURRENCY }, scanLeases));
-  return { names, isWhole: allIds.length <= SCANNED_LEASES_MAX };
+  return { names, isComplete: allIds.length <= SCANNED_LEASES_MAX };
 }
 
 /** Reads the wait queues of locks as their contenders do: the key that was created first holds the lock. The reads are serializable, so they need no quorum. */

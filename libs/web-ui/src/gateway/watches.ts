@@ -45,7 +45,7 @@ export interface KeyHistory extends WatchPosition {
   /** The key's current version, or `undefined` while it doesn't exist. */
   readonly current: Version | undefined;
   /** True if the whole history of the store is searched. */
-  readonly isWhole: boolean;
+  readonly isFullHistory: boolean;
 }
 
 export interface ChangeList<Item> extends WatchPosition {
@@ -76,7 +76,7 @@ export function keyHistory(key: string, wantsFullHistory: boolean): Source<KeyHi
     async *run(signal, last) {
       const { found: latest, revision } = await readKey(key, 0, signal);
       const resumed = isResumable(last, revision) ? last : undefined;
-      const isFullHistory = resumed?.isWhole ?? (wantsFullHistory || latest === undefined);
+      const isFullHistory = resumed?.isFullHistory ?? (wantsFullHistory || latest === undefined);
       let versions = resumed?.versions ?? [];
       let position: WatchPosition = resumed ?? startAt(isFullHistory ? 1 : revision + 1);
       const withVersions = (added: readonly (Version | undefined)[]): KeyHistory => {
@@ -85,7 +85,7 @@ export function keyHistory(key: string, wantsFullHistory: boolean): Source<KeyHi
         versions = [...byRevision.values()].sort((a, b) => b.revision - a.revision).slice(0, VERSIONS_MAX);
         // While the watch is still catching up, its newest version is not the current one.
         const newest = (versions[0]?.revision ?? 0) > revision ? versions[0] : latest;
-        return { ...position, versions, current: newest?.value && newest, isWhole: isFullHistory };
+        return { ...position, versions, current: newest?.value && newest, isFullHistory };
       };
       yield withVersions([latest]);
       const oldest = versions.length < VERSIONS_MAX ? versions.at(-1) : undefined;

@@ -177,7 +177,7 @@ function History({
   readonly history: KeyHistory;
   readonly showSecrets: boolean;
 }): VNode {
-  const { versions, compactRevision, isWhole } = history;
+  const { versions, compactRevision, isFullHistory: isWhole } = history;
   const route = useRoute();
   const times = useRevisionTimes(versions.map(({ revision }) => revision));
   const expanded = route.expanded ?? versions.slice(0, 1).map(({ revision }) => `${revision}`);

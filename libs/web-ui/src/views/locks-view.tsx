@@ -32,7 +32,7 @@ export function LocksView(): VNode {
 function Locks({ prefix, rights }: { readonly prefix: string; readonly rights: Rights }): VNode {
   const search = useMemo(() => new LockSearch(prefix, rights), [prefix, JSON.stringify(rights.readable)]);
   const load = async (signal: AbortSignal): Promise<{ queues: Queue[]; isWhole: boolean }> => {
-    const { names, isWhole } = await search.run(signal);
+    const { names, isComplete: isWhole } = await search.run(signal);
     return { queues: await readQueues(names, rights.readable, signal), isWhole };
   };
   // Without a leader the reads still succeed on one member's replica, but may be stale.

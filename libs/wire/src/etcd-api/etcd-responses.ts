@@ -123,7 +123,7 @@ export class ResponseEncoder {
     writer.raw(this.#encodedOrigin);
     writer.number(3, response.revision);
     writer.number(4, raftTerm);
-    return writer.takeWhole();
+    return writer.takeOnlyPart();
   }
 
   hash(response: { readonly revision: Revision; readonly hash: number }, raftTerm: number): Uint8Array {

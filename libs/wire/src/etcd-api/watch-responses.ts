@@ -140,7 +140,7 @@ function withEvents(head: Uint8Array, events: readonly Uint8Array[]): Uint8Array
   const writer = new PartWriter(head.length + repeatedSize(events), Buffer.allocUnsafe);
   writer.raw(head);
   for (const event of events) writer.bytes(EVENTS_FIELD, event);
-  return writer.takeWhole();
+  return writer.takeOnlyPart();
 }
 
 /**

@@ -148,7 +148,7 @@ export function encodeFeedBatch(head: FeedBatchHead, events: readonly FedEvent[]
   for (const prefix of changedPrefixes) writer.bytes(8, prefix);
   writer.number(9, withoutPrevious);
   for (const trace of traces) writer.bytes(10, trace);
-  return writer.takeWhole();
+  return writer.takeOnlyPart();
 }
 
 /** Encodes a batch without its events. */
@@ -291,7 +291,7 @@ export function encodeHistoryEvents(head: HistoryHead, events: readonly FedEvent
   const writer = new PartWriter(start.length + feedEventsSize(events));
   writer.raw(start);
   for (const event of events) writeFeedEvent(writer, event);
-  return writer.takeWhole();
+  return writer.takeOnlyPart();
 }
 
 /** The events are views into `bytes`. @throws {DecodeError} */

@@ -46,7 +46,7 @@ export function encodeReadResults(
     writer.begin(1, sizeOf(element));
     writeElement(writer, element);
   }
-  return writer.takeWhole();
+  return writer.takeOnlyPart();
 }
 
 /** A result that is encoded already, or a whole response, or a range. */

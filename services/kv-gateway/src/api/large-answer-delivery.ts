@@ -29,7 +29,7 @@ export class LargeResponseDelivery {
   /** @param joinedBytesMax A response up to this size is joined even if it exceeds the budget. */
   constructor(
     private readonly budget: ResponseBudget,
-    private readonly wholeBytesMax: number,
+    private readonly joinedBytesMax: number,
   ) {
     this.#streamedReads = new StreamingSlots(budget.bytesMax / 2);
     this.#streamedWrites = new StreamingSlots(budget.bytesMax / 4);
@@ -102,7 +102,7 @@ export class LargeResponseDelivery {
 
   /** Returns whether a response is small enough to be joined. If not, it fails the call. */
   #mayJoin(parts: PartFetcher, totalBytes: number, done: ResponseCallback): boolean {
-    if (totalBytes <= Math.max(this.wholeBytesMax, this.budget.bytesMax)) return true;
+    if (totalBytes <= Math.max(this.joinedBytesMax, this.budget.bytesMax)) return true;
     parts.close();
     // A definite failure would tell the client that it may repeat the write.
     if (parts.isOfWrite)

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import type { ProcessStatus } from "@quorate/programs";
-import { readJsonFileIfWhole, writeJsonFile, type JsonFormat } from "@quorate/storage";
+import { tryReadJsonFile, writeJsonFile, type JsonFormat } from "@quorate/storage";
 import * as z from "zod";
 
 /** Default data directory of a development cluster. */
@@ -58,7 +58,7 @@ export function writeClusterFile(dataDir: string, file: ClusterFile): void {
 
 /** Returns `undefined` if the file is missing or corrupt. */
 export function readClusterFile(dataDir: string): ClusterFile | undefined {
-  return readJsonFileIfWhole(clusterFilePath(dataDir), CLUSTER_JSON);
+  return tryReadJsonFile(clusterFilePath(dataDir), CLUSTER_JSON);
 }
 
 export function brokerConfigPath(dataDir: string): string {

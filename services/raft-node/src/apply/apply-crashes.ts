@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs in the applier thread */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { readJsonFileIfWhole, storedJson } from "@quorate/storage";
+import { tryReadJsonFile, storedJson } from "@quorate/storage";
 import * as z from "zod";
 
 /** Detects an entry that crashes the whole process, for example because it takes all memory. There is no exception to catch then, and each restart would apply the entry again. */
@@ -45,7 +45,7 @@ export class FileApplyCrashes implements ApplyCrashes {
   constructor(directory: string, applied: number) {
     this.#path = join(directory, CRASHES_FILE);
     this.#appliedAtStart = applied;
-    const last = readJsonFileIfWhole(this.#path, CRASH_RECORD_JSON) ?? EMPTY_RECORD;
+    const last = tryReadJsonFile(this.#path, CRASH_RECORD_JSON) ?? EMPTY_RECORD;
     const diedAgain = last.trying === applied + 1;
     this.#record = {
       applied,

@@ -1,6 +1,6 @@
 /* eslint-disable quorate/no-blocking-calls -- runs in the applier thread */
 import { join } from "node:path";
-import { readJsonFileIfWhole, writeJsonFile } from "@quorate/storage";
+import { tryReadJsonFile, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
 import { BOOT_FILE } from "@quorate/member-folder";
 import { bootId } from "../disk/boot-id";
@@ -16,7 +16,7 @@ const BOOT_JSON = { format: 1, schema: z.object({ boot: z.string(), mayHaveAppli
 export function mayHaveAppliedUpTo(directory: string, logEnd: number): number {
   const path = join(directory, BOOT_FILE);
   const boot = bootId() ?? "";
-  const marker = readJsonFileIfWhole(path, BOOT_JSON);
+  const marker = tryReadJsonFile(path, BOOT_JSON);
   if (boot !== "" && marker?.boot === boot) return marker.mayHaveAppliedUpTo;
   writeJsonFile(path, BOOT_JSON, { boot, mayHaveAppliedUpTo: logEnd });
   return logEnd;

@@ -16,7 +16,7 @@ const HEADER_ENTRIES_MAX = 32;
 
 /** The spans of an entry on a follower. */
 interface FollowerSpans {
-  readonly whole: Span;
+  readonly root: Span;
   sync?: { readonly persistId: number; readonly span: Span | undefined };
   apply?: Span | undefined;
 }
@@ -70,7 +70,7 @@ export class EntryTraces {
           () => ({ "raft.index": index, "raft.member": this.memberName }),
           { kind: "consumer" },
         );
-        if (root !== undefined) this.#followerSpans.set(index, { whole: root });
+        if (root !== undefined) this.#followerSpans.set(index, { root });
       }
     } catch (error) {
       telemetryFailed("tracing", error);
@@ -81,7 +81,7 @@ export class EntryTraces {
   syncBegins(persistId: number, last: number): void {
     for (const [index, entry] of this.#followerSpans)
       if (index <= last)
-        entry.sync ??= { persistId, span: this.tracer.startSpan("fsync", entry.whole.context) };
+        entry.sync ??= { persistId, span: this.tracer.startSpan("fsync", entry.root.context) };
   }
 
   synced(persistId: number): void {
@@ -91,12 +91,12 @@ export class EntryTraces {
 
   applyBegins(last: number): void {
     for (const [index, entry] of this.#followerSpans)
-      if (index <= last) entry.apply ??= this.tracer.startSpan("apply", entry.whole.context);
+      if (index <= last) entry.apply ??= this.tracer.startSpan("apply", entry.root.context);
   }
 
   applied(last: number): void {
     this.#applied = last;
-    for (const [index, { whole, sync, apply }] of this.#followerSpans) {
+    for (const [index, { root: whole, sync, apply }] of this.#followerSpans) {
       if (index > last) continue;
       for (const span of [sync?.span, apply, whole]) span?.end();
       this.#followerSpans.delete(index);

@@ -2,7 +2,7 @@
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { everyBeat, hasErrorCode, type Clock, type Timer } from "@quorate/base";
-import { ID, parseStoredJson, readJsonFileIfWhole, writeJsonFile } from "@quorate/storage";
+import { ID, parseStoredJson, tryReadJsonFile, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
 
 /** The file with the expected number of voters. Files that begin with `recovery.` stay when a raft-node's data are quarantined. */
@@ -21,7 +21,7 @@ const CHECK_MS = 1000;
  */
 export function readExpectedVoters(directory: string, clusterId: bigint | undefined): number | undefined {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start, or in a command
-  const stored = readJsonFileIfWhole(join(directory, FILE), VOTERS_JSON);
+  const stored = tryReadJsonFile(join(directory, FILE), VOTERS_JSON);
   return stored?.clusterIds.some((id) => id === clusterId) === true ? stored.voters : undefined;
 }
 

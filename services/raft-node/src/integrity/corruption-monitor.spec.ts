@@ -78,7 +78,7 @@ class Bench {
   #view(): NodeView {
     const configuration = { incoming: this.voters, outgoing: [], learners: [] };
     const { role, term, alarms, peers } = this;
-    const raft = { role, term, established: true, stateIsWhole: true, configuration, peers };
+    const raft = { role, term, established: true, isStateIntact: true, configuration, peers };
     return { raft, condition: { storedBytes: 0, alarms } } as unknown as NodeView;
   }
 }

@@ -60,7 +60,7 @@ export class CorruptionMonitor {
 
   /** The applied index and its effect hash, which are sent with heartbeat responses. `undefined` while the state is incomplete. */
   get digest(): EffectDigest | undefined {
-    return this.dependencies.view().raft.stateIsWhole ? this.#history.newest : undefined;
+    return this.dependencies.view().raft.isStateIntact ? this.#history.newest : undefined;
   }
 
   /** On the leader: whether the last hash that `member` has reported equals this member's. */

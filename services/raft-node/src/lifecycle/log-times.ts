@@ -13,7 +13,7 @@ import { LOGGED_START, withStart, type LoggedStart } from "@quorate/backup";
 import { replaceFileAsync } from "@quorate/files";
 import type { LogEnd } from "@quorate/lineage";
 import { ANCHOR_FILE } from "@quorate/member-folder";
-import { readJsonFileIfWhole, storedJson } from "@quorate/storage";
+import { tryReadJsonFile, storedJson } from "@quorate/storage";
 import * as z from "zod";
 
 const FILE = "log-times.json";
@@ -79,7 +79,7 @@ export async function recordStart(
 
 function readFile(nodeDir: string, directoryId: string): z.infer<typeof LOG_TIMES_JSON.schema> | undefined {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-  const stored = readJsonFileIfWhole(join(nodeDir, FILE), LOG_TIMES_JSON);
+  const stored = tryReadJsonFile(join(nodeDir, FILE), LOG_TIMES_JSON);
   return stored?.directoryId === directoryId ? stored : undefined;
 }
 

@@ -24,25 +24,25 @@ export class RequestSpan {
 
   constructor(
     private readonly tracer: Tracer,
-    private readonly whole: Span,
+    private readonly root: Span,
     private readonly agreement: AgreementStep,
   ) {
-    this.#step = tracer.startSpan(agreement, whole.context);
+    this.#step = tracer.startSpan(agreement, root.context);
   }
 
   /** The parent of spans that this request causes elsewhere. */
   get context(): TraceContext {
-    return this.whole.context;
+    return this.root.context;
   }
 
   /** The leader has appended the proposal to its log at `index`. */
   appended(index: LogIndex): void {
-    this.whole.setAttribute("raft.index", index);
+    this.root.setAttribute("raft.index", index);
   }
 
   /** Called when the log writer receives the write with the entry. */
   syncBegins(): void {
-    this.#sync = this.tracer.startSpan("fsync", this.whole.context);
+    this.#sync = this.tracer.startSpan("fsync", this.root.context);
   }
 
   /** The entry is durable on this member. Other members may be faster or slower. */
@@ -53,15 +53,15 @@ export class RequestSpan {
   /** A majority has the entry. It still has to be applied and answered. */
   committed(): void {
     this.#step?.end();
-    this.#step = this.tracer.startSpan(this.agreement === "replicate" ? "apply" : "read", this.whole.context);
+    this.#step = this.tracer.startSpan(this.agreement === "replicate" ? "apply" : "read", this.root.context);
   }
 
   /** @param error The reason of a refusal. `undefined`: the request succeeded. */
   end(error: string | undefined): void {
-    if (error !== undefined) this.whole.fail(error);
+    if (error !== undefined) this.root.fail(error);
     this.#sync?.end();
     this.#step?.end();
-    this.whole.end();
+    this.root.end();
   }
 }
 

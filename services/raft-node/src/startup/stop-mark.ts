@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { readJsonFileIfWhole, storedJson } from "@quorate/storage";
+import { tryReadJsonFile, storedJson } from "@quorate/storage";
 import * as z from "zod";
 import { bootId } from "../disk/boot-id";
 
@@ -26,7 +26,7 @@ export async function writeStopMarker(directory: string): Promise<void> {
 /** Returns for how many milliseconds this member has certainly had no contact with a leader, and removes the stop marker. 0: it may have had contact just before it exited. */
 export function takeDowntimeMs(directory: string): number {
   const path = join(directory, STOP_FILE);
-  const marker = readJsonFileIfWhole(path, STOP_JSON);
+  const marker = tryReadJsonFile(path, STOP_JSON);
   // If the file can't be removed, the next start would believe it. So this start fails.
   rmSync(path, { force: true });
   return marker !== undefined && marker.boot === bootId() ? Math.max(0, sinceBootMs() - marker.at) : 0;

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { type Clock, type Timer } from "@quorate/base";
 import { replaceFileAsync } from "@quorate/files";
 import type { EventRecord, RevisionSpan } from "@quorate/inspection";
-import { ID, jsonWithIds, readJsonFileIfWhole } from "@quorate/storage";
+import { ID, jsonWithIds, tryReadJsonFile } from "@quorate/storage";
 import * as z from "zod";
 import { spansUpTo } from "./revision-spans";
 import type { TimelineContents } from "./timeline-store";
@@ -37,7 +37,7 @@ interface TimelineOwner {
  */
 export function readTimeline(owner: TimelineOwner, revision: number): TimelineContents {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-  const stored = readJsonFileIfWhole(join(owner.dataDir, FILE), TIMELINE_JSON);
+  const stored = tryReadJsonFile(join(owner.dataDir, FILE), TIMELINE_JSON);
   // After a restore the same revisions stand for other changes. After --force-new-cluster the later ones do.
   if (stored?.directoryId !== owner.directoryId) return {};
   const { events, spans, clusterId } = stored;

@@ -122,7 +122,7 @@ function start(clientMemory = new ClientMemory()) {
       },
       flush: () => undefined,
       tell: () => undefined,
-      publishWhole: () => true,
+      publishUnsplit: () => true,
       publishJson: (_inbox, payload) => {
         const { cancel_reason: reason, ended } = JSON.parse(textOf(payload)) as Record<string, string>;
         json.push(reason ?? ended ?? "message");
@@ -146,7 +146,7 @@ function start(clientMemory = new ClientMemory()) {
       kind: "open",
       open: request,
       application,
-      whole: false,
+      needsSingleMessage: false,
       reply: `opened${id}`,
       trace: undefined,
     });

@@ -43,7 +43,7 @@ export interface OpenMessage {
   /** The application that sent it. `undefined`: a gateway, which knows what its clients have seen and may read. */
   readonly application: Application | undefined;
   /** The subscriber can't join a message that comes in parts. */
-  readonly whole: boolean;
+  readonly needsSingleMessage: boolean;
   readonly reply: string;
   readonly trace: TraceContext | undefined;
 }
@@ -82,7 +82,7 @@ export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
   readonly clientMemory?: ClientMemory | undefined;
   readonly publish: (subject: string, payload: Payload, headers?: Headers) => void;
   /** Publishes a message without splitting it. Returns false if it is larger than the broker allows. */
-  readonly publishWhole: (subject: string, payload: Uint8Array) => boolean;
+  readonly publishUnsplit: (subject: string, payload: Uint8Array) => boolean;
   readonly tell: (message: JsonWatchesMessage | WatchersCountedMessage) => void;
   readonly refuse: (reply: string, refusal: Refusal) => void;
   /** Returns the hub, or `undefined` while no node is followed. */
@@ -97,7 +97,7 @@ interface Stream {
   /** The reply subject of the request that opened the stream. It identifies the connection. */
   readonly reply: string;
   /** The subscriber can't join a message that comes in parts. */
-  readonly whole: boolean;
+  readonly needsSingleMessage: boolean;
   /** `undefined`: the subscriber is a gateway, which checks its clients itself. */
   application: Application | undefined;
   lastSeenAt: number;
@@ -308,8 +308,8 @@ export class SubscriberStreams {
     // etcd's events have no place for a trace, so gateways get none.
     const traces = stream.application && this.#traces.of(delivery.items);
     const message = packDelivery({ kind: "delivery", source, origin, delivery, traces });
-    const { publish, publishWhole: publishUnsplit, logger } = this.dependencies;
-    if (!stream.whole) return publish(stream.deliver, message);
+    const { publish, publishUnsplit, logger } = this.dependencies;
+    if (!stream.needsSingleMessage) return publish(stream.deliver, message);
     const bytes = encodedPayload(message);
     if (publishUnsplit(stream.deliver, bytes)) return;
     logger.warn("a watch stream is ended: max_payload of the broker is too small", { bytes: bytes.length });
@@ -358,7 +358,7 @@ export class SubscriberStreams {
    *
    * @param revision The revision of the store, if the leader has reported it after the request.
    */
-  #serve({ open, application, whole: needsSingleMessage, reply }: OpenMessage, revision?: Revision): void {
+  #serve({ open, application, needsSingleMessage, reply }: OpenMessage, revision?: Revision): void {
     const { publish, refuse, clock, hub, permissions } = this.dependencies;
     const { stream: id, deliver, windowBytes, parts, commands } = open;
     const refusal = this.#checkNewStream(id); // the request may have waited
@@ -367,7 +367,7 @@ export class SubscriberStreams {
     // Only a gateway may name the client. A stream without a client's name gets a flow of its own.
     const flow = application === undefined ? open.share : permissions.flowOf(application, reply);
     hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts, flow ?? ["", deliver]);
-    this.#streams.set(id, { deliver, reply, whole: needsSingleMessage, application, lastSeenAt: clock.now() });
+    this.#streams.set(id, { deliver, reply, needsSingleMessage, application, lastSeenAt: clock.now() });
     this.#openedWhileCutOff?.set(id, clock.now());
     this.#execute({ id, first: 1, commands }, revision);
     publish(reply, encodeWatchOpened(this.options.source));

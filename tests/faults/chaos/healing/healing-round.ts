@@ -37,7 +37,7 @@ export function runHealingRound(
     );
     return {
       cluster,
-      ready: () => cluster.untilWhole(HEALED_WITHIN_MS),
+      ready: () => cluster.untilHealthy(HEALED_WITHIN_MS),
       callEveryMs: CALL_EVERY_MS,
       play: (parts) => runFaults(options, cluster, parts),
       exitViolations: () =>
@@ -90,11 +90,11 @@ async function untilHealed(
   onProgress: (line: string) => void,
 ): Promise<void> {
   const corruptMembers = [...victims].filter(([, fault]) => fault !== "hang-broker").map(([name]) => name);
-  if (2 * corruptMembers.length < cluster.members.length) return await cluster.untilWhole(HEALED_WITHIN_MS);
+  if (2 * corruptMembers.length < cluster.members.length) return await cluster.untilHealthy(HEALED_WITHIN_MS);
   const intactMember = cluster.members.find((name) => !victims.has(name))!;
   for (;;) {
     try {
-      return await cluster.untilWhole(STUCK_AFTER_MS);
+      return await cluster.untilHealthy(STUCK_AFTER_MS);
     } catch (error) {
       if (!(error instanceof NotInTimeError)) throw error;
     }
@@ -105,7 +105,7 @@ async function untilHealed(
         () => false,
       );
     // Once it has a quorum again, the cluster must heal the remaining members by itself.
-    if (isWritable || corruptMembers.length === 0) return await cluster.untilWhole(HEALED_WITHIN_MS);
+    if (isWritable || corruptMembers.length === 0) return await cluster.untilHealthy(HEALED_WITHIN_MS);
     const name = corruptMembers.shift()!;
     onProgress(`the cluster waits: ${name} gets its disk back`);
     await giveDiskBack(cluster, name);

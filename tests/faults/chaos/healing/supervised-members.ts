@@ -118,7 +118,7 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
    *
    * @throws {NotInTimeError}
    */
-  async untilWhole(withinMs: number): Promise<void> {
+  async untilHealthy(withinMs: number): Promise<void> {
     await eventually("the full number of sound voters", { withinMs, everyMs: 500 }, async () => {
       for (const name of this.members) {
         const { status, text } = await new HttpCaller(this.address(name)).get("/readyz");

@@ -39,7 +39,7 @@ export class Deletions {
     this.#stream ??= this.watch.open(
       {
         write: (response) => this.#receive(response),
-        writeShared: (shared) => shared.sendWhole((response) => this.#receive(response)),
+        writeShared: (shared) => shared.sendEach((response) => this.#receive(response)),
         fail: (failure) => this.#fail(new RecipeError(failure)),
       },
       false,

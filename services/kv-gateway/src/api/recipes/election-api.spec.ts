@@ -57,7 +57,7 @@ class Bench extends RecipeBench {
       { timeoutMs: Infinity, requireLeader: false, ...context },
       {
         send,
-        sendShared: (responses) => responses.sendWhole(send),
+        sendShared: (responses) => responses.sendEach(send),
         pause: () => undefined,
         resume: () => undefined,
         end: (failure) => {

@@ -46,7 +46,7 @@ export class LeaderWatch {
     this.#stream = watch.open(
       {
         write: (response) => this.#receive(response),
-        writeShared: (shared) => shared.sendWhole((response) => this.#receive(response)),
+        writeShared: (shared) => shared.sendEach((response) => this.#receive(response)),
         fail: failed,
       },
       requireLeader,

@@ -34,7 +34,7 @@ class Client {
     this.stream = bench.open({
       takesParts,
       write,
-      writeShared: (responses) => responses.sendWhole(write),
+      writeShared: (responses) => responses.sendEach(write),
       fail: (failure) => void (this.failure = failure),
     });
   }

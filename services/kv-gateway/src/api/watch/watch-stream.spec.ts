@@ -35,7 +35,7 @@ class Bench {
       this.responses.push(etcdserverpb.WatchResponse.decode(Uint8Array.from(response)));
       return this.reads;
     };
-    const writeShared = (responses: SharedMessages): boolean => responses.sendWhole(write);
+    const writeShared = (responses: SharedMessages): boolean => responses.sendEach(write);
     const fail = (failure: RequestFailure): void => void (this.failure = failure);
     this.stream = gateway.watch.open({ write, writeShared, fail }, requireLeader)!;
   }

@@ -116,7 +116,7 @@ class HttpStream implements StreamSink, IncompleteRequest {
   }
 
   sendShared(responses: SharedMessages): boolean {
-    return responses.sendWhole((response) => this.send(response));
+    return responses.sendEach((response) => this.send(response));
   }
 
   pause(): void {

@@ -95,7 +95,7 @@ class Bench {
     };
     const sink: StreamSink = {
       send,
-      sendShared: (shared) => shared.sendWhole(send),
+      sendShared: (shared) => shared.sendEach(send),
       pause: () => void (this.isPaused = true),
       resume: () => void (this.isPaused = false),
       end: (failure) => void responses.push(`ended: ${failure?.code}`),
