@@ -116,20 +116,20 @@ export class TcpLink implements AsyncDisposable {
     upstream.prependListener("data", ({ length }: Buffer) => (this.bytesBack += length));
     this.#connections.add(connection);
     client.prependListener("data", (bytes: Buffer) => {
-      if (connection.greeting.length >= HANDSHAKE_BYTES) return;
-      connection.greeting += bytes.toString("latin1", 0, HANDSHAKE_BYTES);
+      if (connection.firstBytes.length >= HANDSHAKE_BYTES) return;
+      connection.firstBytes += bytes.toString("latin1", 0, HANDSHAKE_BYTES);
       this.#closeIfRefused(connection);
     });
   }
 
   #closeIfRefused(connection: Connection): void {
-    if (this.#refusedHandshake?.test(connection.greeting) === true) connection.destroy();
+    if (this.#refusedHandshake?.test(connection.firstBytes) === true) connection.destroy();
   }
 }
 
 class Connection {
   /** The first bytes of the side that has connected. */
-  greeting = "";
+  firstBytes = "";
   readonly nearPort: number;
   readonly #pipes: Record<LinkDirection, Pipe>;
   #isAbandoned = false;

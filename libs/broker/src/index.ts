@@ -41,7 +41,7 @@ export { NatsEntrance } from "./entrance/nats-entrance";
 export { hasSeveralAddresses, reachableUrls } from "./entrance/default-host";
 export type { BrokerRoutes } from "./peers/broker-routes";
 export { Callers } from "./peers/callers";
-export { Greetings } from "./peers/greeting";
+export { ServerInfoReader } from "./peers/greeting";
 export { reasonInFiles, directRoutes } from "./peers/direct-routes";
 export {
   usesGeneratedCertificates,

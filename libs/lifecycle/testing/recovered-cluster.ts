@@ -1,10 +1,10 @@
 // The cluster 8 and the clusters that have replaced it: 9 by `quorate recover`, and 0x19 by a failover that has recorded no revision.
 import type { Ancestor, Lineage } from "@quorate/lineage";
-import type { Greeting, ReviewInput, SideReport } from "../src/facts";
+import type { PeerServerInfo, ReviewInput, SideReport } from "../src/facts";
 import type { Side } from "../src/record";
 import type { Review } from "../src/running";
 import { reviewed } from "./running-member";
-import { FORK, greeting, REPLACED_AT, RUN } from "./starting-member";
+import { FORK, serverInfo, REPLACED_AT, RUN } from "./starting-member";
 
 export const OLD: Lineage = { clusterId: 8n, mark: 5, ancestors: [] };
 export const REPLACED: Ancestor = {
@@ -39,8 +39,8 @@ export const REQUEST = {
   revision: 1000,
 };
 
-export function greetingOf({ ancestors }: Lineage): Greeting {
-  return greeting("m2", { brokerCluster: "c~9", ancestors });
+export function successorServerInfo({ ancestors }: Lineage): PeerServerInfo {
+  return serverInfo("m2", { brokerCluster: "c~9", ancestors });
 }
 
 /** Returns a side report. "used" comes from the successor, and the other states from the predecessor. */

@@ -1,5 +1,5 @@
 import { describeRefusal, describeWait, startWarningText } from "../src/advice";
-import type { QueryResponses, StartInput, Flags, DiskState, Greeting, Notice, OwnData } from "../src/facts";
+import type { QueryResponses, StartInput, Flags, DiskState, PeerServerInfo, Notice, OwnData } from "../src/facts";
 import { ACTIVE_RECORD, NO_RECORD, type Identity, type MemberRecord, type Retired } from "../src/record";
 import { decide } from "../src/start";
 import type { Step } from "../src/step";
@@ -76,7 +76,7 @@ export const OFFLINE = { network: undefined };
 export const DRAWS_NEW_ID = { kind: "write", record: { membership: { state: "joining", memberId: 77n } } };
 
 const NO_PEER_RESPONDS: Partial<QueryResponses> = {
-  greetings: [],
+  serverInfos: [],
   callers: [],
   initialMembers: [],
   notices: [],
@@ -112,14 +112,14 @@ export function emptyWith(overrides: Partial<MemberRecord>): Pick<DiskState, "co
   return { ...EMPTY, record: { ...EMPTY.record, ...overrides } };
 }
 
-export function greeting(name: string, overrides: Partial<Greeting> = {}): Greeting {
+export function serverInfo(name: string, overrides: Partial<PeerServerInfo> = {}): PeerServerInfo {
   return { name, url: `http://${name}`, cluster: "c", brokerCluster: "c", ancestors: [], ...overrides };
 }
 
 /** Returns the greeting of a cluster that has replaced the cluster 8 with this mark. */
-export function successor(mark: number): Greeting {
+export function successor(mark: number): PeerServerInfo {
   const ancestors = [{ clusterId: 8n, mark, fork: FORK, replacedAt: REPLACED_AT }];
-  return greeting("m2", { brokerCluster: "c~9", ancestors });
+  return serverInfo("m2", { brokerCluster: "c~9", ancestors });
 }
 
 export function listed(id: bigint, name: string, hasRun: boolean): object {

@@ -1,7 +1,7 @@
 import { splitLogin } from "@quorate/base";
 import { BrokerTls, type BrokerTlsSettings } from "./broker-tls";
 import { BrokerClosedError, BrokerUnreachableError } from "./errors";
-import { errorTextOf, leaveAfterHandshake, readGreeting } from "./read-greeting";
+import { errorTextOf, leaveAfterHandshake, readBrokerFirstLine } from "./read-greeting";
 
 /** The INFO that a broker sends before a client logs in. */
 export interface BrokerInfo {
@@ -36,7 +36,7 @@ export async function fetchBrokerInfo(
   const infoReceived = new AbortController();
   try {
     const tls = settings instanceof BrokerTls ? settings : BrokerTls.of([server], settings);
-    const plain = readGreeting(server, {
+    const plain = readBrokerFirstLine(server, {
       timeoutMs,
       signal: done.signal,
       beforeLeaving: async (line, socket) => {

@@ -14,7 +14,7 @@ import {
 } from "@quorate/tls";
 import type { TlsOptions } from "nats";
 import { BrokerAccessError } from "./errors";
-import { errorTextOf, readGreeting, type GreetingOptions } from "./read-greeting";
+import { errorTextOf, readBrokerFirstLine, type FirstLineOptions } from "./read-greeting";
 import { Renewable } from "./renewable";
 
 /** Files in PEM format. */
@@ -119,7 +119,7 @@ export class BrokerTls {
   /** Returns the INFO line of a broker with `handshake_first`. It waits before the handshake, so that a plaintext INFO on another connection can abort it. */
   async readInfoAfterHandshake(server: string, timeoutMs: number, signal: AbortSignal): Promise<string> {
     await abortableDelay(INFO_WAIT_MS, signal);
-    return readGreeting(server, { timeoutMs, signal, secureContext: this.ownContext });
+    return readBrokerFirstLine(server, { timeoutMs, signal, secureContext: this.ownContext });
   }
 
   /**
@@ -136,7 +136,7 @@ export class BrokerTls {
       this.#clientCertificate.refresh();
       const options = { timeoutMs, signal, secureContext: this.ownContext };
       setMaxListeners(this.servers.length + 1, signal);
-      await Promise.any(this.servers.map((server) => readGreeting(server, options)));
+      await Promise.any(this.servers.map((server) => readBrokerFirstLine(server, options)));
       this.#isHandshakeFirst = true;
     } catch (error) {
       const { errors = [] } = error as { readonly errors?: readonly NodeJS.ErrnoException[] };
@@ -152,8 +152,8 @@ export class BrokerTls {
    *
    * A wrong order could last for ever: an attempt that waits for an INFO takes the last free connection, so the broker refuses the connection of `detectHandshakeOrder`.
    */
-  async #detectOrderFromFirstLines(servers: readonly string[], options: GreetingOptions): Promise<void> {
-    const lines = await Promise.all(servers.map((server) => readGreeting(server, options).catch(() => "")));
+  async #detectOrderFromFirstLines(servers: readonly string[], options: FirstLineOptions): Promise<void> {
+    const lines = await Promise.all(servers.map((server) => readBrokerFirstLine(server, options).catch(() => "")));
     if (options.signal.aborted) return;
     if (lines.some((line) => line.startsWith("INFO "))) this.#isHandshakeFirst = false;
     else if (lines.some((line) => errorTextOf(line) !== undefined)) this.#isHandshakeFirst = true;

@@ -12,4 +12,4 @@ export * from "./notice";
 export { measurePingInterval, type PingInterval } from "./ping-interval";
 export { BrokerTlsError } from "./tls-advice";
 export { CHOOSES_BROKER, type BrokerAddress, type NatsTransportOptions } from "./options";
-export { readGreeting } from "./read-greeting";
+export { readBrokerFirstLine } from "./read-greeting";

@@ -7,7 +7,7 @@ import { NoResponseError } from "./tls-advice";
 const LINE_BYTES_MAX = 64 * 1024;
 const DEFAULT_PORT = 4222;
 
-export interface GreetingOptions {
+export interface FirstLineOptions {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
   /** If set, the connection begins with a TLS handshake. The broker's certificate isn't checked: no secret is sent, and a plaintext INFO proves nothing either. */
@@ -19,9 +19,9 @@ export interface GreetingOptions {
 }
 
 /** Returns the first line that a broker sends, which is usually its INFO. */
-export async function readGreeting(
+export async function readBrokerFirstLine(
   server: string,
-  { timeoutMs, signal, secureContext, skipsInfo = false, beforeLeaving }: GreetingOptions,
+  { timeoutMs, signal, secureContext, skipsInfo = false, beforeLeaving }: FirstLineOptions,
 ): Promise<string> {
   const { hostname, port } = new URL(/^[a-z]+:\/\//.test(server) ? server : `nats://${server}`);
   const host = hostname.replace(/^\[|\]$/g, "");

@@ -68,9 +68,9 @@ describeWithNetwork("a member whose default route is on another network than its
       m2.startMember("10.9.0.2", ...flags);
       await m2.serves();
 
-      const { stdout: greeting } = await m2.run("bash", "-c", "head -n 1 </dev/tcp/127.0.0.1/4222");
-      expect(greeting).toContain("10.9.0.1:4222");
-      expect(greeting).not.toContain("10.8.0.1");
+      const { stdout: serverInfo } = await m2.run("bash", "-c", "head -n 1 </dev/tcp/127.0.0.1/4222");
+      expect(serverInfo).toContain("10.9.0.1:4222");
+      expect(serverInfo).not.toContain("10.8.0.1");
     },
     TEST_MS,
   );

@@ -65,9 +65,9 @@ describeWithNetwork("a NATS client with a secret", () => {
       member.startMember("10.9.0.1", ...flags);
       other.startMember("10.9.0.2", ...flags);
       await other.serves();
-      const { stdout: greeting } = await other.run("bash", "-c", "head -n 1 </dev/tcp/127.0.0.1/4222");
-      expect(greeting).toContain("10.9.0.1:4222");
-      expect(greeting).toContain("10.8.0.1:4222");
+      const { stdout: serverInfo } = await other.run("bash", "-c", "head -n 1 </dev/tcp/127.0.0.1/4222");
+      expect(serverInfo).toContain("10.9.0.1:4222");
+      expect(serverInfo).toContain("10.8.0.1:4222");
     },
     120_000,
   );

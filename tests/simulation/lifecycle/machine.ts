@@ -186,7 +186,7 @@ export class Machine {
       responses: {
         notices: this.linkedNodes().map(({ notice }) => notice),
         ...(!world.isSeparateNode && {
-          greetings: this.greetings([
+          serverInfos: this.serverInfos([
             ...watchedUrls({ record: disk.record, members }),
             ...this.flags.givenPeers,
           ]),
@@ -213,7 +213,7 @@ export class Machine {
     return this.world.network.linkedNodes(this);
   }
 
-  greetings(urls: readonly string[]): QueryResponses["greetings"] {
+  serverInfos(urls: readonly string[]): QueryResponses["serverInfos"] {
     return [...new Set(urls)]
       .filter((url) => url !== this.url)
       .map((url) => {

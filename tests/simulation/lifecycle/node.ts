@@ -149,7 +149,7 @@ export class Node {
   }
 
   /** Does the handshake with the peers, which may know of a later start of this member, or of its removal. */
-  greet(): void {
+  handshake(): void {
     if (this.isFenced) return;
     const peers = this.#raftPeers();
     // A removed member goes on voting while the others haven't applied its removal.

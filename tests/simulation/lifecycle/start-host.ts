@@ -44,7 +44,7 @@ export interface HostMachine extends NodeMachine {
   wait: WaitDescription | undefined;
   readonly target: QueryResponses["backups"];
   readonly initialBackup: QueryResponses["initialBackup"];
-  greetings(urls: readonly string[]): QueryResponses["greetings"];
+  serverInfos(urls: readonly string[]): QueryResponses["serverInfos"];
   callers(): QueryResponses["callers"];
   queryInitialMembers(initialMembers: Flags["initialMembers"]): QueryResponses["initialMembers"];
 }
@@ -272,7 +272,7 @@ export class StartHost implements LifecycleHost {
     switch (question.about) {
       case "greetings":
         this.isListening ||= question.purpose === "join";
-        return { greetings: machine.greetings(question.urls) };
+        return { serverInfos: machine.serverInfos(question.urls) };
       case "callers":
         return { callers: machine.callers(), sideReports: machine.sideReports() };
       case "founders":

@@ -86,7 +86,7 @@ export class World extends Chronicle {
     this.network.probe(this.now);
     this.objects.tick();
     for (const { node } of machines) node?.witness?.tick();
-    for (const machine of machines) machine.node?.greet();
+    for (const machine of machines) machine.node?.handshake();
     for (const { node } of machines) if (node && !node.leads) node.leader = undefined;
     for (const machine of machines) if (machine.node?.leads) machine.node.lead();
     for (const machine of machines) if (machine.node && !machine.node.leader) machine.node.campaign();

@@ -302,10 +302,10 @@ describe("NatsEntrance", () => {
     const own = new NatsEntrance({ ...options, needsSecret }, { logger: SILENT_LOGGER });
     await own.listen();
     const client = connect({ host: "127.0.0.1", port });
-    const greeting = await new Promise((resolve) => void client.once("data", resolve));
+    const serverInfo = await new Promise((resolve) => void client.once("data", resolve));
     client.destroy();
     own.close();
-    expect(String(greeting).includes('"auth_required":true')).toBe(needsSecret);
+    expect(String(serverInfo).includes('"auth_required":true')).toBe(needsSecret);
   });
 
   it("disconnects clients while the broker is not there", async () => {

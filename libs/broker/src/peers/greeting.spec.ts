@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { createServer, type AddressInfo, type Socket } from "node:net";
-import { Greetings } from "./greeting";
+import { ServerInfoReader } from "./greeting";
 import type { PeerOptions } from "./peer-options";
 
 describe("a broker that accepts a connection, and is slow to greet", () => {
@@ -9,10 +9,10 @@ describe("a broker that accepts a connection, and is slow to greet", () => {
     await using server = createServer((socket) => sockets.push(socket.on("error", () => undefined).resume()));
     await once(server.listen(0, "127.0.0.1"), "listening");
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const greetings = new Greetings({ listenPeerUrls: [] } as unknown as PeerOptions, [url]);
+    const serverInfos = new ServerInfoReader({ listenPeerUrls: [] } as unknown as PeerOptions, [url]);
 
-    const patient = greetings.of(url, 200, 60_000);
-    expect(await greetings.of(url, 300)).toMatchObject({ code: "silent" });
+    const patient = serverInfos.of(url, 200, 60_000);
+    expect(await serverInfos.of(url, 300)).toMatchObject({ code: "silent" });
     for (const socket of sockets) socket.end('INFO {"cluster":"c","server_name":"m2","server_id":"N1"}\r\n');
     expect(await patient).toEqual({ cluster: "c", server: "m2", id: "N1" });
   });

@@ -8,7 +8,7 @@ import { encryptsPlainUrls, spokenUrls, type PeerOptions } from "./peer-options"
 import { peerDialerOf } from "./peer-tls";
 
 /** The INFO that a broker sends first to whoever connects to its peer URL. */
-export interface Greeting {
+export interface NatsServerInfo {
   /** The name of the broker's cluster. It accepts only brokers with the same cluster name. */
   readonly cluster: string;
   readonly server: string;
@@ -22,7 +22,7 @@ export interface Greeting {
 const INFO_BYTES_MAX = 64 * 1024;
 
 /** Reads the INFO of other members' brokers without joining their cluster. Their certificates are checked as for any connection between members. */
-export class Greetings {
+export class ServerInfoReader {
   readonly #tls: TlsDialer | undefined;
   readonly #toEffectiveUrl: (url: string) => string;
 
@@ -45,12 +45,12 @@ export class Greetings {
    *
    * @param graceMs The extra time for a process that has accepted the connection.
    */
-  of(peerUrl: string, withinMs: number, graceMs = 0): Promise<Greeting | Error> {
+  of(peerUrl: string, withinMs: number, graceMs = 0): Promise<NatsServerInfo | Error> {
     return new Promise((resolve) => {
       let isSecured = false;
       const socket = this.#dial(peerUrl, () => (isSecured = socket instanceof TLSSocket));
       let timer: Timer;
-      const end = (result: Greeting | Error): void => {
+      const end = (result: NatsServerInfo | Error): void => {
         timer.cancel();
         socket.destroy();
         resolve(result);
@@ -112,7 +112,7 @@ function timeoutError(): Error {
   return Object.assign(new Error("no answer in time"), { code: "ETIMEDOUT" });
 }
 
-function parseServerInfo(text: string): Greeting | Error {
+function parseServerInfo(text: string): NatsServerInfo | Error {
   try {
     const info = JSON.parse(/^INFO (.*)/.exec(text)?.[1] ?? "") as Readonly<
       Record<string, string | undefined>

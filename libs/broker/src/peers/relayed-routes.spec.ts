@@ -8,7 +8,7 @@ import { freePort } from "@quorate/programs";
 import { issueCertificate } from "@quorate/tls";
 import type { BrokerRoutes } from "./broker-routes";
 import { reasonInFiles } from "./direct-routes";
-import { Greetings } from "./greeting";
+import { ServerInfoReader } from "./greeting";
 import type { PeerOptions } from "./peer-options";
 import { peerWeaknesses } from "./peer-tls";
 import { relayedRoutes } from "./relayed-routes";
@@ -71,7 +71,7 @@ describe("relayedRoutes", () => {
     await startBroker(await member(b, urlB, []));
     const { plan } = await member(a, urlA, [urlB]);
     const { cert, key, trustedCa } = contentsOf(plan);
-    return greetingAt(plan.peers[0]!, { cert, key, ca: trustedCa });
+    return serverInfoAt(plan.peers[0]!, { cert, key, ca: trustedCa });
   }
 
   it("connects members that trust each other", async () => {
@@ -143,8 +143,8 @@ describe("relayedRoutes", () => {
   it("doesn't seem to refuse a certificate while its broker is down", async () => {
     const url = `https://127.0.0.1:${await freePort("127.0.0.1", 0)}`;
     await member({ ...identity("server"), peerCertAllowedCn: ["server"] }, url, []);
-    const greet = (name: "server" | "replacement"): ReturnType<Greetings["of"]> =>
-      new Greetings({ listenPeerUrls: [], ...identity(name) }, [url]).of(url, 60_000);
+    const greet = (name: "server" | "replacement"): ReturnType<ServerInfoReader["of"]> =>
+      new ServerInfoReader({ listenPeerUrls: [], ...identity(name) }, [url]).of(url, 60_000);
     expect(await greet("replacement")).toMatchObject({ code: "turned-away" });
     expect(await greet("server")).toEqual(new Error("it closed the connection"));
   });
@@ -154,7 +154,7 @@ describe("relayedRoutes", () => {
       "http://127.0.0.1:1",
     ]);
     const [cert, key] = [readFileSync(testCertificate("server")), readFileSync(testKey("server"))];
-    expect(await greetingAt(plan.peers[0]!, { cert, key, rejectUnauthorized: false })).toBe("");
+    expect(await serverInfoAt(plan.peers[0]!, { cert, key, rejectUnauthorized: false })).toBe("");
   });
 });
 
@@ -170,7 +170,7 @@ function contentsOf({ tls }: BrokerRoutes["plan"]): {
   };
 }
 
-function greetingAt(url: string, options: ConnectionOptions): Promise<string> {
+function serverInfoAt(url: string, options: ConnectionOptions): Promise<string> {
   return new Promise((resolve) => {
     const socket: TLSSocket = connect({ ...options, host: "127.0.0.1", port: Number(new URL(url).port) });
     socket.on("error", () => undefined).once("close", () => resolve(""));

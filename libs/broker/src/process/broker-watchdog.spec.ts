@@ -1,12 +1,12 @@
 import type { ProcessActivity } from "@quorate/programs";
-import { BrokerWatchdog, type Greeting } from "./broker-watchdog";
+import { BrokerWatchdog, type BrokerProbeResult } from "./broker-watchdog";
 
 /** A broker whose behaviour the test sets, and its watchdog. */
 function watched() {
   let nextRound = (): void => undefined;
-  let waiting: ((greeting: Greeting) => void) | undefined;
+  let waiting: ((serverInfo: BrokerProbeResult) => void) | undefined;
   const broker = {
-    respond: "greeted" as Greeting | undefined,
+    respond: "greeted" as BrokerProbeResult | undefined,
     isExpected: true,
     activity: (): ProcessActivity => ({ wantsToRun: false, usedMs: 0 }),
     kills: 0,

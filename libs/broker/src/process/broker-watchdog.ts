@@ -3,7 +3,7 @@ import { systemClock, type Clock, type Timer, everyBeat } from "@quorate/base";
 import { addressOf, processActivity, type ProcessActivity } from "@quorate/programs";
 
 /** The result of a probe that connects to the broker and waits for its INFO. "unknown" means that this process could not connect, for example for lack of file descriptors. */
-export type Greeting = "greeted" | "refused" | "unknown";
+export type BrokerProbeResult = "greeted" | "refused" | "unknown";
 
 export interface BrokerWatchdogDependencies {
   /** False while the broker is down or paused on purpose. */
@@ -15,7 +15,7 @@ export interface BrokerWatchdogDependencies {
   readonly replace: () => void;
   readonly clock?: Clock;
   /** Probes the broker, and calls `onResult` at most once. Returns a function that cancels the probe. */
-  readonly probe?: (url: string, onResult: (result: Greeting) => void) => () => void;
+  readonly probe?: (url: string, onResult: (result: BrokerProbeResult) => void) => () => void;
   readonly activity?: (pid: number) => Promise<ProcessActivity | undefined>;
 }
 
@@ -41,7 +41,7 @@ export class BrokerWatchdog implements Disposable {
   /** Cancels the pending probe. */
   #cancelProbe: (() => void) | undefined;
   /** The result of the last probe, or `undefined` while it is pending. */
-  #probeResult: Greeting | undefined = "unknown";
+  #probeResult: BrokerProbeResult | undefined = "unknown";
   #outage: { rounds: number; idleRounds: number; usedMs?: number } | undefined;
   /** The rounds since the broker was first killed, while no new broker has responded. */
   #replacingRounds: number | undefined;
@@ -110,9 +110,9 @@ export class BrokerWatchdog implements Disposable {
   }
 }
 
-function probeBroker(url: string, onResult: (result: Greeting) => void): () => void {
+function probeBroker(url: string, onResult: (result: BrokerProbeResult) => void): () => void {
   const socket = connect(addressOf(url));
-  const end = (result: Greeting): void => {
+  const end = (result: BrokerProbeResult): void => {
     socket.destroy();
     onResult(result);
   };

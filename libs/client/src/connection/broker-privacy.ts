@@ -2,7 +2,7 @@ import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 import { QuorateError } from "../errors";
 
 /** The fields of a NATS server's INFO message that show whether other clients could eavesdrop. */
-export interface BrokerGreeting {
+export interface BrokerServerInfo {
   readonly server_name?: string | undefined;
   readonly cluster?: string | undefined;
   readonly auth_required?: boolean | undefined;
@@ -19,7 +19,7 @@ export type PrivacyCheck = () => QuorateError | undefined;
  * @param hasOwnInbox Whether the connection logs in to the broker, and receives at the inbox of its user.
  */
 export function privacyError(
-  broker: BrokerGreeting | undefined,
+  broker: BrokerServerInfo | undefined,
   hasOwnInbox: boolean,
 ): QuorateError | undefined {
   // An application's connection has no server info while it reconnects.

@@ -12,7 +12,7 @@ import { BrokerChoice, type BrokerConnection } from "../policy/broker-choice";
 import type { LeaderSearch } from "../policy/call-policy";
 import { warnOnce } from "../warnings";
 import { ApplicationLink } from "./application-link";
-import { privacyError, type BrokerGreeting, type PrivacyCheck } from "./broker-privacy";
+import { privacyError, type BrokerServerInfo, type PrivacyCheck } from "./broker-privacy";
 import { Denials } from "./denials";
 import { KnownBrokers } from "./known-brokers";
 import type { BrokerOptions, ClusterOptions, SharedConnectionOptions } from "./connect-options";
@@ -49,7 +49,7 @@ function anonymousUser({ credentials }: InboxOptions): string | undefined {
   return credentials === undefined ? undefined : ANONYMOUS_USER;
 }
 
-function natsClusterName(broker: BrokerGreeting | undefined): string | undefined {
+function natsClusterName(broker: BrokerServerInfo | undefined): string | undefined {
   return /^[\w-]{1,64}$/.exec(broker?.cluster ?? "")?.[0];
 }
 
@@ -64,7 +64,7 @@ function isShared(options: AnyConnectOptions): options is SharedConnectionOption
 
 interface DialedConnection extends BrokerConnection {
   readonly checks: InstanceChoice;
-  readonly greeting: () => BrokerGreeting | undefined;
+  readonly serverInfo: () => BrokerServerInfo | undefined;
   readonly addresses: () => readonly BrokerAddress[];
   readonly secrecy: PrivacyCheck;
 }
@@ -90,7 +90,7 @@ async function connectToBroker(
     userInboxPrefix(cluster, login ?? anonymousUser(options), ANONYMOUS_INBOX);
   let inboxPrefix = inboxPrefixIn(options.cluster);
   // A member's broker is named after its cluster, so the inbox can be guessed from the server info. That broker would deny the default inbox to a logged-in user, and log an error.
-  const guessInboxPrefix = (broker: BrokerGreeting | undefined): string => {
+  const guessInboxPrefix = (broker: BrokerServerInfo | undefined): string => {
     if (broker?.server_name?.endsWith(PRIVATE_BROKER_SUFFIX) === true)
       inboxPrefix = inboxPrefixIn(natsClusterName(broker));
     return inboxPrefix;
@@ -98,7 +98,7 @@ async function connectToBroker(
   const guessesInbox = options.cluster === undefined && login !== undefined;
   const knownBrokers = new KnownBrokers(clock);
   const dial = async (first?: BrokerAddress): Promise<DialedConnection> => {
-    let serverInfo: BrokerGreeting | undefined;
+    let serverInfo: BrokerServerInfo | undefined;
     let addresses: readonly BrokerAddress[] = [];
     let connection: DialedConnection | undefined = undefined;
     const isCurrent = (): boolean =>
@@ -137,7 +137,7 @@ async function connectToBroker(
       checks: new InstanceChoice({}, transport, clock),
       secrecy,
       isPrivate: () => secrecy() === undefined,
-      greeting: () => serverInfo,
+      serverInfo: () => serverInfo,
       addresses: () => addresses,
     });
   };
@@ -147,7 +147,7 @@ async function connectToBroker(
       const broker = knownBrokers.get(address)!;
       // Read the server info over a separate connection, before any secret is sent. Also, `nats` would leave its socket open at a paused broker.
       const { name, cluster, isHandshakeFirst } = await fetchBrokerInfo(broker.url, SERVER_INFO_TIMEOUT_MS, access.tls);
-      const currentInfo = choice.current.greeting();
+      const currentInfo = choice.current.serverInfo();
       if (isOtherWanted && name === currentInfo?.server_name) throw new Error("it is the same broker");
       if (broker.withdrawnAt < Infinity && cluster !== currentInfo?.cluster)
         throw new Error("the address belongs to another cluster now");
@@ -171,7 +171,7 @@ async function connectToBroker(
     inboxPrefixIn,
     denials,
     secrecy: () => choice.current.secrecy(),
-    brokerCluster: () => natsClusterName(choice.current.greeting()),
+    brokerCluster: () => natsClusterName(choice.current.serverInfo()),
   };
 }
 

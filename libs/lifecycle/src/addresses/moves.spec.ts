@@ -3,14 +3,14 @@ import {
   advised,
   createStartInput,
   FLAGS,
-  greeting,
+  serverInfo,
   IDENTITY,
   LEADER,
   LINEAGE,
   next,
   usedWith,
 } from "../../testing/starting-member";
-import type { Greeting, Notice, ReviewInput } from "../facts";
+import type { PeerServerInfo, Notice, ReviewInput } from "../facts";
 import { observe } from "../observations";
 import type { Vacated } from "../record";
 import { leftUrls, mergeVacated, recordAfterMove, stillVacated } from "./moves";
@@ -84,7 +84,7 @@ describe("a running member", () => {
     ["it knows no members yet", { members: [] }, true],
     ["a member doesn't say where it is", { responses: { notices: [LEADER] } }, true],
     ["another member is at a listed address", { responses: { notices: [{ ...notices[0]!, sender: 3n }] } }, true],
-    ["another process answers there", { responses: { greetings: [greeting("old")] } }, true],
+    ["another process answers there", { responses: { serverInfos: [serverInfo("old")] } }, true],
     [
       "the list has given the address to another member",
       { members: [...members, { id: 3n, peerUrls: ["http://old"] }] },
@@ -103,7 +103,7 @@ describe("a running member that has moved", () => {
     Vacated,
   ];
   const members = [mine, other].map(({ memberId, url }) => ({ id: memberId, peerUrls: [url] }));
-  const at = (name: string, more = {}): Greeting => greeting(name, { brokerCluster: "c~9", ...more });
+  const at = (name: string, more = {}): PeerServerInfo => serverInfo(name, { brokerCluster: "c~9", ...more });
   const notice = (url: string, ...vacated: Vacated[]): Notice => ({
     sender: 2n,
     name: "m2",
@@ -120,8 +120,8 @@ describe("a running member that has moved", () => {
   });
 
   it("calls a peer that answers, unless its original does too", () => {
-    expect(moved({ greetings: [at("m2")] })).toMatchObject({ calls: ["http://m2"], otherCluster: undefined });
-    expect(moved({ greetings: [at("m1"), at("m2")] })).toMatchObject({
+    expect(moved({ serverInfos: [at("m2")] })).toMatchObject({ calls: ["http://m2"], otherCluster: undefined });
+    expect(moved({ serverInfos: [at("m1"), at("m2")] })).toMatchObject({
       calls: [],
       otherCluster: { twin: "original", mayBeIdle: true },
     });
@@ -135,7 +135,7 @@ describe("a running member that has moved", () => {
   });
 
   it("forgets an address at which it answers itself, or that another member has now", () => {
-    expect(effectsOf(moved({ greetings: [at("m1", { isSelf: true })] }))).toEqual(changed());
+    expect(effectsOf(moved({ serverInfos: [at("m1", { isSelf: true })] }))).toEqual(changed());
     expect(effectsOf(moved({ notices: [notice("http://m1")] }))).toEqual(changed());
     expect(effectsOf(moved({}, { members: [{ id: 2n, peerUrls: [mine.url] }] }))).toEqual(changed());
   });

@@ -1,16 +1,16 @@
-import { CORRUPTION, greeting, next, RUN } from "../../testing/starting-member";
+import { CORRUPTION, serverInfo, next, RUN } from "../../testing/starting-member";
 
 describe("a member with data at a new address", () => {
   const vacated = [{ memberId: 1n, url: "http://old" }];
   const moved = { ...RUN, addresses: { own: ["http://m1"], vacated } };
-  const at = (url: string) => greeting("x", { url });
+  const at = (url: string) => serverInfo("x", { url });
 
   it.each([
     ["no peer that is silent", [], ["http://m2", "http://old"]],
     ["a peer that answers", [at("http://m2")], ["http://old"]],
     ["nobody if its original answers", [at("http://m2"), at("http://old")], ["http://m2", "http://old"]],
-  ])("calls %s", (_, greetings, avoided) => {
-    expect(next({}, { record: moved }, { greetings }, { network: undefined })).toHaveProperty(
+  ])("calls %s", (_, serverInfos, avoided) => {
+    expect(next({}, { record: moved }, { greetings: serverInfos }, { network: undefined })).toHaveProperty(
       "network.avoided",
       avoided,
     );

@@ -1,7 +1,7 @@
 // Each function returns the step that connects to the right brokers, or `undefined` if the process is connected to them already.
 import type { Lineage } from "@quorate/lineage";
 import type { StartInput, Network } from "../facts";
-import { greeted, greetingsQuestion, safeUrls } from "../observations";
+import { successfulProbes, serverInfoQuery, safeUrls } from "../observations";
 import { lineageOf, mayBeClone, vacatedUrls, type Identity } from "../record";
 import { ask, type Step } from "../step";
 
@@ -21,7 +21,7 @@ export function connectAs(input: StartInput, identity: Identity): Step | undefin
 
 /** Connects a member at a new address. It first finds out who answers, because it must not call its original. */
 export function connectAsPossibleClone(input: StartInput, identity: Identity): Step | undefined {
-  if (input.responses.greetings === undefined) return ask(greetingsQuestion(input, identity));
+  if (input.responses.serverInfos === undefined) return ask(serverInfoQuery(input, identity));
   return connectAs(input, identity);
 }
 
@@ -56,6 +56,6 @@ function networkForMember({ flags, directory: { record }, responses }: StartInpu
   const peers = [...identity.peers, ...(addresses.formerPeers ?? [])];
   const network = { cluster, brokerCluster, ancestors: lineageOf(record, clusterId).ancestors, peers };
   if (!mayBeClone(addresses)) return network;
-  const allowedUrls = safeUrls(identity.peers, greeted(responses.greetings), addresses, brokerCluster);
+  const allowedUrls = safeUrls(identity.peers, successfulProbes(responses.serverInfos), addresses, brokerCluster);
   return { ...network, avoided: [...peers, ...vacatedUrls(addresses)].filter((url) => !allowedUrls.includes(url)) };
 }

@@ -6,7 +6,7 @@ import {
   emptyWith,
   createStartInput,
   FOLLOWER,
-  greeting,
+  serverInfo,
   JOINING,
   LEADER,
   next,
@@ -62,34 +62,34 @@ describe("an empty initial member", () => {
   });
 
   it("ignores a cluster of another name", () => {
-    expect(find({}, { greetings: [greeting("m2", { ...RECOVERED, cluster: "d" })] })).toEqual(own);
+    expect(find({}, { greetings: [serverInfo("m2", { ...RECOVERED, cluster: "d" })] })).toEqual(own);
   });
 
   it("changes to a forced cluster that greets or calls, although older brokers run too", () => {
-    const greetings = [greeting("m2"), greeting("m3", FORCED)];
-    expect(find({}, { greetings }, {}, on())).toMatchObject(connects("c~7", { peers: PEERS }));
+    const serverInfos = [serverInfo("m2"), serverInfo("m3", FORCED)];
+    expect(find({}, { greetings: serverInfos }, {}, on())).toMatchObject(connects("c~7", { peers: PEERS }));
     expect(find({}, { callers: [FORCED] }, {}, on())).toMatchObject(connects("c~7", { ancestors: [] }));
   });
 
   it("notes the members of the newest recovered cluster before it joins them", () => {
     const twice = { cluster: "c", brokerCluster: "c~11", ancestors: [{ clusterId: 9n }, { clusterId: 8n }] };
-    expect(find({}, { greetings: [greeting("m2", RECOVERED), greeting("m3", twice)] })).toEqual({
+    expect(find({}, { greetings: [serverInfo("m2", RECOVERED), serverInfo("m3", twice)] })).toEqual({
       kind: "write",
       record: { ...EMPTY.record, addresses: { rejoin: ["http://m3"] } },
     });
   });
 
   it("never goes back to older brokers, where it could begin an empty cluster", () => {
-    expect(find({}, { greetings: [greeting("m2")] }, {}, on(FORCED))).toBeUndefined();
+    expect(find({}, { greetings: [serverInfo("m2")] }, {}, on(FORCED))).toBeUndefined();
   });
 
   it("changes between two forced clusters only once its own is gone", () => {
-    const other = greeting("m2", { brokerCluster: "c~5" });
+    const other = serverInfo("m2", { brokerCluster: "c~5" });
     const step = (heard: FakeResponses) => find({}, { greetings: [other], ...heard }, {}, on(FORCED));
     expect(step({})).toMatchObject(connects("c~5"));
     expect(step({ notices: undefined })).toEqual(queryStep("notices"));
     expect(step({ notices: [LEADER] })).toBeUndefined();
-    expect(step({ greetings: [other, greeting("m3", FORCED)] })).toBeUndefined();
+    expect(step({ greetings: [other, serverInfo("m3", FORCED)] })).toBeUndefined();
   });
 });
 
@@ -112,14 +112,14 @@ describe("a member that a person has added", () => {
   });
 
   it("takes the name of its token, or else the name that most members tell", () => {
-    const heard = { greetings: [greeting("m2"), greeting("m3", OTHER), greeting("m4", OTHER)] };
+    const heard = { greetings: [serverInfo("m2"), serverInfo("m3", OTHER), serverInfo("m4", OTHER)] };
     expect(find(added, heard)).toMatchObject(connects("d", { cluster: "d" }));
     expect(find({ ...added, givenCluster: "c" }, heard)).toMatchObject(connects("c"));
   });
 
   it("follows the members to newer or older brokers, but no caller", () => {
-    expect(find(added, { greetings: [greeting("m2", RECOVERED)] }, {}, on())).toMatchObject(connects("c~9"));
-    expect(find(added, { greetings: [greeting("m2")] }, {}, on(FORCED))).toMatchObject(connects("c"));
+    expect(find(added, { greetings: [serverInfo("m2", RECOVERED)] }, {}, on())).toMatchObject(connects("c~9"));
+    expect(find(added, { greetings: [serverInfo("m2")] }, {}, on(FORCED))).toMatchObject(connects("c"));
     expect(find(added, { callers: [FORCED] }, {}, on())).toBeUndefined();
   });
 });
@@ -129,9 +129,9 @@ describe("a member with --join", () => {
 
   it("joins the newest cluster that greets, whatever its name", () => {
     expect(find(join, { greetings: undefined })).toEqual(queryStep("greetings", { urls: PEERS, purpose: "join" }));
-    const greetings = [greeting("m2", OTHER), greeting("m3", RECOVERED)];
-    expect(find(join, { greetings })).toMatchObject(connects("c~9", { ancestors: RECOVERED.ancestors }));
-    expect(find({ ...join, givenCluster: "d" }, { greetings })).toMatchObject(connects("d"));
+    const serverInfos = [serverInfo("m2", OTHER), serverInfo("m3", RECOVERED)];
+    expect(find(join, { greetings: serverInfos })).toMatchObject(connects("c~9", { ancestors: RECOVERED.ancestors }));
+    expect(find({ ...join, givenCluster: "d" }, { greetings: serverInfos })).toMatchObject(connects("d"));
   });
 
   it("joins a cluster that calls if no address answers", () => {
@@ -144,9 +144,9 @@ describe("a member with --join", () => {
   });
 
   it("ends at once if no address can ever be right", () => {
-    const greetings = [silent("m2", true), greeting("m3")];
+    const serverInfos = [silent("m2", true), serverInfo("m3")];
     const flags = { ...join, givenCluster: "d" };
-    expect(withAdvice(find(flags, { greetings }), flags)).toMatchObject({
+    expect(withAdvice(find(flags, { greetings: serverInfos }), flags)).toMatchObject({
       reason: {
         kind: "join-refused",
         problems: [
@@ -161,9 +161,9 @@ describe("a member with --join", () => {
 
   it.each([[[]], [[silent("m2", true), silent("m3")]]])(
     "waits for %j until its time is over",
-    (greetings) => {
-      expect(find(join, { greetings }, {}, { elapsedMs: 4999 })).toMatchObject({ kind: "wait" });
-      expect(withAdvice(find(join, { greetings }, {}, { elapsedMs: 5000 }), join)).toMatchObject({
+    (serverInfos) => {
+      expect(find(join, { greetings: serverInfos }, {}, { elapsedMs: 4999 })).toMatchObject({ kind: "wait" });
+      expect(withAdvice(find(join, { greetings: serverInfos }, {}, { elapsedMs: 5000 }), join)).toMatchObject({
         reason: { kind: "join-unanswered" },
         code: "join-unanswered",
         ...says(/within 5 s/),
@@ -200,22 +200,22 @@ describe("a former member of a recovered cluster", () => {
     expect(find({}, { greetings: undefined }, record)).toMatchObject(
       queryStep("greetings", { urls: ["http://m4", ...PEERS] }),
     );
-    expect(withAdvice(find({}, { greetings: [greeting("m2")] }, record))).toMatchObject({
+    expect(withAdvice(find({}, { greetings: [serverInfo("m2")] }, record))).toMatchObject({
       ...{ kind: "wait", remedy: { kind: "restore-majority" } },
       reason: { kind: "rejoin-silent", problems: [{ url: "http://m2", problem: undefined }] },
       ...says(/m2: it belongs to the cluster that was replaced/),
     });
-    expect(find({}, { greetings: [greeting("m4", RECOVERED)] }, record)).toMatchObject(connects("c~9"));
+    expect(find({}, { greetings: [serverInfo("m4", RECOVERED)] }, record)).toMatchObject(connects("c~9"));
   });
 
   it("waits for it in a new directory, although the one that it has left answers", () => {
     const left = { ...EMPTY, record: { ...NO_RECORD, addresses: { rejoin: ["http://m2"] } } };
-    const greetings = [{ url: "http://m3", cluster: "c", brokerCluster: "c", ancestors: [] }];
-    expect(next({}, left, { greetings }, { network: undefined }).kind).toBe("wait");
+    const serverInfos = [{ url: "http://m3", cluster: "c", brokerCluster: "c", ancestors: [] }];
+    expect(next({}, left, { greetings: serverInfos }, { network: undefined }).kind).toBe("wait");
   });
 
   it("stays with it, although the replaced cluster answers", () => {
-    for (const one of [greeting("m2"), greeting("m4", RECOVERED)])
+    for (const one of [serverInfo("m2"), serverInfo("m4", RECOVERED)])
       expect(find({}, { greetings: [one] }, record, on(RECOVERED))).toBeUndefined();
   });
 });

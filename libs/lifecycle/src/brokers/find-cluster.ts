@@ -8,8 +8,8 @@
  * Each exported function returns `undefined` once the member is where it belongs.
  */
 import { recoveryConfirmedAt, type RecoveryId } from "@quorate/lineage";
-import type { BrokerName, StartInput, Greeting, Network, NoGreeting } from "../facts";
-import { clusterIdIn, greeted } from "../observations";
+import type { BrokerName, StartInput, PeerServerInfo, Network, ServerInfoFailure } from "../facts";
+import { clusterIdIn, successfulProbes } from "../observations";
 import { hasRequestedId, withAddresses } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";
 import { connectTo } from "./connect";
@@ -58,18 +58,18 @@ function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefine
   if (network === undefined && (flags.mustJoin || isRejoining)) return findClusterToJoin(input, urls, isRejoining);
   if (network === undefined && !isInitialMember && urls.length > 0) return findViaInitialCluster(input, urls);
 
-  if (responses.greetings === undefined) return ask({ about: "greetings", urls, purpose: "check" });
+  if (responses.serverInfos === undefined) return ask({ about: "greetings", urls, purpose: "check" });
   if (responses.callers === undefined) return ask({ about: "callers" });
   const current = network ?? bootstrapNetwork(input);
   const returnStep = leaveCancelledRecovery(input, current, urls);
   if (returnStep !== undefined) return returnStep;
-  const greetings = greeted(responses.greetings);
-  const candidates = [...greetings, ...(isInitialMember ? responses.callers : [])].filter(
+  const serverInfos = successfulProbes(responses.serverInfos);
+  const candidates = [...serverInfos, ...(isInitialMember ? responses.callers : [])].filter(
     ({ cluster }) => cluster === current.cluster,
   );
   const [newest] = newestFirst(candidates);
   if (newest === undefined) return connectTo(current, network);
-  const recovered = greetings.filter(
+  const recovered = serverInfos.filter(
     ({ brokerCluster, ancestors }) => ancestors.length > 0 && brokerCluster === newest.brokerCluster,
   );
   // From now on this initial member begins no cluster, even if the recovered one is down at its next start.
@@ -88,24 +88,24 @@ function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefine
 /** Connects a joining member. It learns the cluster's name from the first address at which a member responds, or else from a cluster that dials it. */
 function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoining: boolean): Step {
   const { flags, responses, elapsedMs } = input;
-  if (responses.greetings === undefined) return ask({ about: "greetings", urls, purpose: "join" });
+  if (responses.serverInfos === undefined) return ask({ about: "greetings", urls, purpose: "join" });
   const token = flags.givenCluster;
   // The cluster that was replaced may still run at other addresses. A recovered one has brokers with a name of their own.
   const isTargetCluster = ({ cluster, brokerCluster }: BrokerName): boolean =>
     isRejoining
       ? brokerCluster !== cluster || cancelledRecovery(input) !== undefined
       : cluster === (token ?? cluster);
-  const [newest] = newestFirst(greeted(responses.greetings).filter(isTargetCluster));
+  const [newest] = newestFirst(successfulProbes(responses.serverInfos).filter(isTargetCluster));
   if (newest !== undefined) return { kind: "connect", network: toNetwork(newest, urls) };
   if (responses.callers === undefined) return ask({ about: "callers" });
   const caller = responses.callers.find(isTargetCluster);
   if (caller !== undefined)
     return { kind: "connect", network: { ...toNetwork(caller, urls), hasCalled: true } };
 
-  const problems = responses.greetings.map(toUrlProblem);
+  const problems = responses.serverInfos.map(toUrlProblem);
   if (isRejoining) return wait({ kind: "rejoin-silent", problems });
   const areAllFailuresFinal =
-    problems.length > 0 && responses.greetings.every((probe) => !("problem" in probe) || probe.isFinal);
+    problems.length > 0 && responses.serverInfos.every((probe) => !("problem" in probe) || probe.isFinal);
   if (areAllFailuresFinal) return refuse({ kind: "join-refused", problems });
   if (elapsedMs < flags.joinWaitMs) return wait({ kind: "join-silent", problems, token });
   return refuse({ kind: "join-unanswered", problems });
@@ -113,20 +113,20 @@ function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoini
 
 /** Waits until a member of `--initial-cluster` reports the name of its cluster. If the members report different names, the one that equals `--initial-cluster-token` wins, or else the most frequent one. */
 function findViaInitialCluster({ flags, responses }: StartInput, urls: readonly string[]): Step {
-  if (responses.greetings === undefined) return ask({ about: "greetings", urls, purpose: "find" });
-  const servers = greeted(responses.greetings);
-  const weight = ({ cluster, brokerCluster }: Greeting): number =>
+  if (responses.serverInfos === undefined) return ask({ about: "greetings", urls, purpose: "find" });
+  const servers = successfulProbes(responses.serverInfos);
+  const weight = ({ cluster, brokerCluster }: PeerServerInfo): number =>
     servers.filter((other) => other.brokerCluster === brokerCluster).length +
     (cluster === flags.givenCluster ? urls.length : 0);
   const [best] = servers.toSorted((one, other) => weight(other) - weight(one));
   if (best !== undefined) return { kind: "connect", network: toNetwork(best, urls) };
-  return wait({ kind: "initial-cluster-silent", problems: responses.greetings.map(toUrlProblem) });
+  return wait({ kind: "initial-cluster-silent", problems: responses.serverInfos.map(toUrlProblem) });
 }
 
 /** Sends a member that waits to join a recovered cluster back to the predecessor. That happens if the predecessor has outlived the recovered cluster, and no member of the recovered cluster runs any more. */
 function leaveCancelledRecovery(input: StartInput, current: Network, urls: readonly string[]): Step | undefined {
   const { flags, directory, responses } = input;
-  const servers = greeted(responses.greetings).filter(({ cluster }) => cluster === current.cluster);
+  const servers = successfulProbes(responses.serverInfos).filter(({ cluster }) => cluster === current.cluster);
   if (isCancelled(current, input))
     return servers[0] && connectTo(toNetwork(newestFirst(servers)[0]!, urls), current);
   const report = responses.sideReports?.find(
@@ -148,9 +148,9 @@ function leaveCancelledRecovery(input: StartInput, current: Network, urls: reado
 function withoutCancelledBrokers(input: StartInput): StartInput {
   const { responses } = input;
   if (cancelledRecovery(input) === undefined) return input;
-  const greetings = responses.greetings?.filter((probe) => "problem" in probe || !isCancelled(probe, input));
+  const serverInfos = responses.serverInfos?.filter((probe) => "problem" in probe || !isCancelled(probe, input));
   const callers = responses.callers?.filter((caller) => !isCancelled(caller, input));
-  return { ...input, responses: { ...responses, ...(greetings && { greetings }), ...(callers && { callers }) } };
+  return { ...input, responses: { ...responses, ...(serverInfos && { serverInfos }), ...(callers && { callers }) } };
 }
 
 function isCancelled(brokers: BrokerIdentity, input: StartInput): boolean {
@@ -163,7 +163,7 @@ function cancelledRecovery({ directory: { record } }: StartInput): RecoveryId | 
   return record.cancellation.state === "cancelled" ? record.cancellation.recovery : undefined;
 }
 
-function toUrlProblem(probe: Greeting | NoGreeting): { url: string; problem: string | undefined } {
+function toUrlProblem(probe: PeerServerInfo | ServerInfoFailure): { url: string; problem: string | undefined } {
   return { url: probe.url, problem: "problem" in probe ? probe.problem : undefined };
 }
 

@@ -14,7 +14,7 @@ export interface BrokerName {
 }
 
 /** What the broker at a peer URL says about its member in its NATS `INFO` line. */
-export interface Greeting extends BrokerName {
+export interface PeerServerInfo extends BrokerName {
   readonly url: string;
   /** The name of the broker's member. */
   readonly name: string;
@@ -25,7 +25,7 @@ export interface Greeting extends BrokerName {
 }
 
 /** Why a peer URL gave no server info of a member. */
-export interface NoGreeting {
+export interface ServerInfoFailure {
   readonly url: string;
   readonly problem: string;
   /** Whether the problem is permanent, so that waiting doesn't help. */

@@ -3,14 +3,14 @@ import type { MemberRole } from "@quorate/quorum";
 import type { Voter } from "../record";
 import type { AdmissionRequest, Verdict } from "./admission";
 import type { Corruption } from "./folder";
-import type { QueriedInitialMember, BrokerName, Greeting, NoGreeting, Notice, SideReport } from "./messages";
+import type { QueriedInitialMember, BrokerName, PeerServerInfo, ServerInfoFailure, Notice, SideReport } from "./messages";
 
 /** A query that a decision makes of its host. Each costs time, so it is made only when a decision needs the response. `about` names the field of {@link QueryResponses} that takes the response. */
 export type Question =
   | {
       readonly about: "greetings";
       readonly urls: readonly string[];
-      readonly purpose: GreetingPurpose;
+      readonly purpose: ProbePurpose;
       /** The URLs for which the probe must wait, because a slow broker there must not be taken for an absent one. */
       readonly waitsFor?: readonly string[];
     }
@@ -31,11 +31,11 @@ export type Question =
   | { readonly about: "room"; readonly part: Corruption["part"] };
 
 /** Why peer URLs are probed for their server info, which decides how long the probe waits. "check" doesn't wait long. "find" waits for all addresses, and "join" for the first member. "start" is a check that also probes this member's own addresses, at which this process doesn't listen yet. */
-export type GreetingPurpose = "start" | "check" | "find" | "join";
+export type ProbePurpose = "start" | "check" | "find" | "join";
 
 /** The host's response to each kind of {@link HostQuery}. */
 export interface QueryResponses {
-  readonly greetings: readonly (Greeting | NoGreeting)[];
+  readonly serverInfos: readonly (PeerServerInfo | ServerInfoFailure)[];
   /** The brokers that have dialed this process lately, and are not connected to it. */
   readonly callers: readonly BrokerName[];
   /** What members of other clusters have reported in those connection attempts. It arrives together with `callers`. */

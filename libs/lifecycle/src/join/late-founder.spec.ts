@@ -105,7 +105,7 @@ describe("an empty initial member that a recovered cluster has called", () => {
       network: { ...brokers, ancestors: [], peers: [] },
       met: [],
       responses: {
-        ...{ greetings: [], callers: [brokers], notices: [], initialMembers: [initialMembers[0], initialMembers[2]] },
+        ...{ serverInfos: [], callers: [brokers], notices: [], initialMembers: [initialMembers[0], initialMembers[2]] },
         members: { clusterId: 9n, members: [{ id: 7n, peerUrls: ["http://m1"], clientUrls: [] }] },
       },
     };

@@ -44,8 +44,8 @@ describe("a starting member with data", () => {
 
   it("doesn't give way to a recovery of its original", () => {
     const addresses = { own: ["http://m1"], vacated: [{ memberId: 1n, url: "http://old" }] };
-    const greetings = [{ ...successor(5), url: "http://old" }];
-    expect(next({}, usedWith({ addresses }), { greetings })).toMatchObject({ kind: "run" });
+    const serverInfos = [{ ...successor(5), url: "http://old" }];
+    expect(next({}, usedWith({ addresses }), { greetings: serverInfos })).toMatchObject({ kind: "run" });
   });
 
   it("runs after a failover as a raft-node whose flags have the former id", () => {

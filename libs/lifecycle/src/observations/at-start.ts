@@ -2,7 +2,7 @@
 import { ancestorIn, ANCESTORS_MAX, supersedes, type Lineage } from "@quorate/lineage";
 import type { StartInput, Question } from "../facts";
 import { lineageOf, vacatedUrls, type Identity } from "../record";
-import { greeted, withoutOriginals } from "./greetings";
+import { successfulProbes, withoutOriginals } from "./greetings";
 import { isBinding, sightingsAt, successorsAmong, type Successor } from "./successors";
 
 /** Returns the members of clusters that have replaced this member's cluster. The one that decides comes first. */
@@ -12,22 +12,22 @@ export function lookForSuccessors(input: StartInput, identity: Identity): Succes
   const own = lineageOf(record, identity.clusterId);
   if (!flags.hasOwnBroker)
     return successorsAmong(record.notedSuccessor ? [{ lineage: record.notedSuccessor, where: "" }] : [], own);
-  if (responses.greetings === undefined) return greetingsQuestion(input, identity);
-  const sightings = sightingsAt(withoutOriginals(greeted(responses.greetings), record.addresses));
+  if (responses.serverInfos === undefined) return serverInfoQuery(input, identity);
+  const sightings = sightingsAt(withoutOriginals(successfulProbes(responses.serverInfos), record.addresses));
   return successorsAmong(sightings, own).filter((successor) => isBinding(successor, record, own));
 }
 
 /** Returns the query for the server info at each peer URL that this member knows. */
-export function greetingsQuestion(input: StartInput, identity: Identity): Question {
+export function serverInfoQuery(input: StartInput, identity: Identity): Question {
   return { about: "greetings", urls: knownUrls(input, identity), purpose: "check" };
 }
 
 /** Whether any listed peer runs in a cluster that names this member's cluster as replaced. */
 export function hasSuccessorAtPeers({ flags, directory, responses }: StartInput, identity: Identity): boolean | Question {
   if (!flags.hasOwnBroker) return false;
-  if (responses.greetings === undefined) return { about: "greetings", urls: identity.peers, purpose: "check" };
+  if (responses.serverInfos === undefined) return { about: "greetings", urls: identity.peers, purpose: "check" };
   const own = lineageOf(directory.record, identity.clusterId);
-  return successorsAmong(sightingsAt(greeted(responses.greetings)), own).length > 0;
+  return successorsAmong(sightingsAt(successfulProbes(responses.serverInfos)), own).length > 0;
 }
 
 /** Returns the address at which this very member already runs, if this data directory is a clone. Two brokers of one name don't connect, so only a probe finds the original, and only before this process listens itself. */
@@ -35,7 +35,7 @@ export function lookForRunningSelf(input: StartInput, identity: Identity): strin
   const { flags, directory, responses, network } = input;
   if (!flags.hasOwnBroker || network !== undefined) return undefined;
   const ownUrls = [...flags.peerUrls, ...(directory.record.addresses.own ?? [])];
-  if (responses.greetings === undefined)
+  if (responses.serverInfos === undefined)
     return {
       about: "greetings",
       urls: [...ownUrls, ...knownUrls(input, identity)],
@@ -43,7 +43,7 @@ export function lookForRunningSelf(input: StartInput, identity: Identity): strin
       waitsFor: ownUrls,
     };
   const brokers = flags.brokersOf(identity.cluster, identity.clusterId);
-  return greeted(responses.greetings).find(
+  return successfulProbes(responses.serverInfos).find(
     ({ url, name, brokerCluster }) =>
       ownUrls.includes(url) && name === identity.name && brokerCluster === brokers,
   )?.url;

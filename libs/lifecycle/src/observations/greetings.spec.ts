@@ -1,9 +1,9 @@
-import { greeting } from "../../testing/starting-member";
+import { serverInfo } from "../../testing/starting-member";
 import { safeUrls } from "./greetings";
 
 it("a possible clone heeds only the greetings of its own brokers", () => {
-  const greetings = [greeting("m2"), ...["m3", "old"].map((name) => greeting(name, { brokerCluster: "d" }))];
+  const serverInfos = [serverInfo("m2"), ...["m3", "old"].map((name) => serverInfo(name, { brokerCluster: "d" }))];
   expect(
-    safeUrls(["http://m2", "http://m3"], greetings, { vacated: [{ memberId: 1n, url: "http://old" }] }, "c"),
+    safeUrls(["http://m2", "http://m3"], serverInfos, { vacated: [{ memberId: 1n, url: "http://old" }] }, "c"),
   ).toEqual(["http://m2"]);
 });

@@ -1,9 +1,9 @@
 import { parseHexId } from "@quorate/base";
-import type { QueryResponses, BrokerName, Greeting } from "../facts";
+import type { QueryResponses, BrokerName, PeerServerInfo } from "../facts";
 import { vacatedUrls, type Addresses } from "../record";
 
 /** Returns the server infos of the probes that succeeded. */
-export function greeted(probes: QueryResponses["greetings"] = []): Greeting[] {
+export function successfulProbes(probes: QueryResponses["serverInfos"] = []): PeerServerInfo[] {
   return probes.filter((probe) => "brokerCluster" in probe);
 }
 
@@ -13,18 +13,18 @@ export function clusterIdIn({ cluster, brokerCluster }: BrokerName): bigint | un
 }
 
 /** Drops the server infos from vacated addresses. A recovery or a split brain of the original doesn't concern its clone. */
-export function withoutOriginals(greetings: readonly Greeting[], addresses: Addresses): Greeting[] {
-  return greetings.filter(({ url }) => !vacatedUrls(addresses).includes(url));
+export function withoutOriginals(serverInfos: readonly PeerServerInfo[], addresses: Addresses): PeerServerInfo[] {
+  return serverInfos.filter(({ url }) => !vacatedUrls(addresses).includes(url));
 }
 
 /** Returns the vacated address at which a member of this cluster answers. These data are then a clone, and that member is an original. */
 export function findOriginal(
-  greetings: readonly Greeting[],
+  serverInfos: readonly PeerServerInfo[],
   addresses: Addresses,
   brokerCluster: string,
 ): string | undefined {
   const vacated = vacatedUrls(addresses);
-  return greetings.find((info) => info.brokerCluster === brokerCluster && vacated.includes(info.url))?.url;
+  return serverInfos.find((info) => info.brokerCluster === brokerCluster && vacated.includes(info.url))?.url;
 }
 
 /**
@@ -34,12 +34,12 @@ export function findOriginal(
  */
 export function safeUrls(
   listed: readonly string[],
-  greetings: readonly Greeting[],
+  serverInfos: readonly PeerServerInfo[],
   addresses: Addresses,
   brokerCluster: string,
 ): string[] {
-  if (findOriginal(greetings, addresses, brokerCluster) !== undefined) return [];
+  if (findOriginal(serverInfos, addresses, brokerCluster) !== undefined) return [];
   return listed.filter((url) =>
-    greetings.some((info) => info.url === url && info.brokerCluster === brokerCluster),
+    serverInfos.some((info) => info.url === url && info.brokerCluster === brokerCluster),
   );
 }

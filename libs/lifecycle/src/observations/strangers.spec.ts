@@ -1,5 +1,5 @@
 import { activeWith, OWN_LINEAGE, reviewed } from "../../testing/running-member";
-import { greeting } from "../../testing/starting-member";
+import { serverInfo } from "../../testing/starting-member";
 
 describe("a forced member", () => {
   it.each([
@@ -9,8 +9,8 @@ describe("a forced member", () => {
     [5, ["m2", "m3", "m4"], false],
     [1, ["m2"], true],
   ])("of %i initial members takes %p for a minority: %p", (initialMembers, names, mayBeIdle) => {
-    const greetings = names.map((name) => greeting(name));
-    expect(reviewed({ responses: { greetings } }, initialMembers).otherCluster).toMatchObject({ mayBeIdle });
+    const serverInfos = names.map((name) => serverInfo(name));
+    expect(reviewed({ responses: { serverInfos } }, initialMembers).otherCluster).toMatchObject({ mayBeIdle });
   });
 
   it.each([
@@ -19,13 +19,13 @@ describe("a forced member", () => {
   ])("counts %p among the voters that it has left, whatever its flags say", (names, mayBeIdle) => {
     const voters = [1, 2, 3, 4, 5].map((n) => ({ name: `m${n}`, peerUrls: [] }));
     const record = activeWith({ forcedFrom: { clusterId: 7n, voters } });
-    const greetings = names.map((name) => greeting(name, { brokerCluster: "c~7" }));
-    expect(reviewed({ record, responses: { greetings } }, 1).otherCluster).toMatchObject({ mayBeIdle });
+    const serverInfos = names.map((name) => serverInfo(name, { brokerCluster: "c~7" }));
+    expect(reviewed({ record, responses: { serverInfos } }, 1).otherCluster).toMatchObject({ mayBeIdle });
   });
 
   it("ignores a cluster with another name", () => {
-    const greetings = [greeting("m2", { cluster: "d", brokerCluster: "d" })];
-    expect(reviewed({ responses: { greetings } })).toEqual({ meetsOtherBrokers: false, changes: [] });
+    const serverInfos = [serverInfo("m2", { cluster: "d", brokerCluster: "d" })];
+    expect(reviewed({ responses: { serverInfos } })).toEqual({ meetsOtherBrokers: false, changes: [] });
   });
 });
 
@@ -42,25 +42,25 @@ describe("a running member", () => {
 
   it("takes a single member of a cluster that it has replaced for one with a leader", () => {
     const lineage = { clusterId: 9n, ancestors: [{ clusterId: 7n }, { clusterId: 4n }] };
-    expect(reviewed({ lineage, responses: { greetings: [greeting("m2")] } }).rival).toMatchObject({
+    expect(reviewed({ lineage, responses: { serverInfos: [serverInfo("m2")] } }).rival).toMatchObject({
       isUnrelated: false,
     });
-    const other = greeting("m2", { brokerCluster: "c~5" });
-    expect(reviewed({ lineage, responses: { greetings: [other] } }).rival).toMatchObject({ isUnrelated: true });
+    const other = serverInfo("m2", { brokerCluster: "c~5" });
+    expect(reviewed({ lineage, responses: { serverInfos: [other] } }).rival).toMatchObject({ isUnrelated: true });
   });
 
   it("stays ready after a restore beside one member of a cluster that was recovered before", () => {
-    const greetings = [greeting("m3", { brokerCluster: "c~5", ancestors: [{ clusterId: 4n }] })];
+    const serverInfos = [serverInfo("m3", { brokerCluster: "c~5", ancestors: [{ clusterId: 4n }] })];
     const met = (restoredIndex?: number) =>
-      reviewed({ lineage: { ...OWN_LINEAGE, restoredIndex }, responses: { greetings } });
+      reviewed({ lineage: { ...OWN_LINEAGE, restoredIndex }, responses: { serverInfos } });
     expect([met(7).otherCluster?.mayBeIdle, met().otherCluster?.mayBeIdle]).toEqual([true, false]);
   });
 
   it("counts the voters that it has left only for their own cluster", () => {
     const voters = ["m1", "m2", "m3"].map((name) => ({ name, peerUrls: [] }));
     const record = activeWith({ forcedFrom: { clusterId: 7n, voters } });
-    const greetings = [greeting("m2", { brokerCluster: "c~5" })];
-    expect(reviewed({ record, responses: { greetings } }).otherCluster).toMatchObject({ mayBeIdle: false });
+    const serverInfos = [serverInfo("m2", { brokerCluster: "c~5" })];
+    expect(reviewed({ record, responses: { serverInfos } }).otherCluster).toMatchObject({ mayBeIdle: false });
   });
 
   it("reports a clone that has called, and stays ready", () => {

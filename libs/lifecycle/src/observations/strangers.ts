@@ -1,7 +1,7 @@
 import { continuesLog, supersedes } from "@quorate/lineage";
 import { includesMajority, isMajority } from "@quorate/quorum";
-import type { BrokerName, Greeting, ReviewInput } from "../facts";
-import { findOriginal, greeted, withoutOriginals } from "./greetings";
+import type { BrokerName, PeerServerInfo, ReviewInput } from "../facts";
+import { findOriginal, successfulProbes, withoutOriginals } from "./greetings";
 import { isOfCluster } from "./leaders";
 import { peerNotices } from "./peers";
 
@@ -33,13 +33,13 @@ export function strangerOnOtherBrokers(input: ReviewInput): Stranger | undefined
   const { flags, cluster, lineage, record, responses } = input;
   const ownBrokers = flags.brokersOf(cluster, lineage.clusterId);
   const isOther = (brokers: BrokerName): boolean => brokers.cluster === cluster && brokers.brokerCluster !== ownBrokers;
-  const greetings = greeted(responses.greetings);
-  const running = withoutOriginals(greetings, record.addresses).filter(isOther);
+  const serverInfos = successfulProbes(responses.serverInfos);
+  const running = withoutOriginals(serverInfos, record.addresses).filter(isOther);
   const caller = responses.callers?.find(isOther);
   if (running[0] !== undefined) return classifyForeignCluster(input, running[0], running[0].url, running);
   if (caller !== undefined)
     return classifyForeignCluster(input, caller, `the brokers named ${caller.brokerCluster}`, running);
-  const original = findOriginal(greetings, record.addresses, ownBrokers);
+  const original = findOriginal(serverInfos, record.addresses, ownBrokers);
   if (original !== undefined) return { kind: "original", where: original };
   return input.isCalledByClone === true ? { kind: "clone" } : undefined;
 }
@@ -53,7 +53,7 @@ function classifyForeignCluster(
   input: ReviewInput,
   name: BrokerName,
   where: string,
-  running: readonly Greeting[],
+  running: readonly PeerServerInfo[],
 ): Stranger {
   const { flags, cluster, lineage, record } = input;
   const isThatCluster = (clusterId: bigint): boolean =>
@@ -68,7 +68,7 @@ function classifyForeignCluster(
 
   // A server info doesn't say whether its cluster has a leader, so the rest is a guess. Members that were left behind have one only if they
   // are a majority. Any other forced or recovered cluster begins with one.
-  const names = new Set(running.map((greeting) => greeting.name));
+  const names = new Set(running.map((serverInfo) => serverInfo.name));
   const { forcedFrom } = record.addresses;
   if (forcedFrom !== undefined && forcedFrom.voters.length > 0 && isThatCluster(forcedFrom.clusterId)) {
     const mayHaveLeader = includesMajority(forcedFrom.voters, (voter) => names.has(voter.name));

@@ -14,7 +14,7 @@ import {
   type Fork,
   type Lineage,
 } from "@quorate/lineage";
-import type { Greeting } from "../facts";
+import type { PeerServerInfo } from "../facts";
 import type { MemberRecord, OtherSide } from "../record";
 import { clusterIdIn } from "./greetings";
 
@@ -48,11 +48,11 @@ export interface Successor extends Sighting {
   readonly mayMeanOther: boolean;
 }
 
-export function sightingsAt(greetings: readonly Greeting[]): Sighting[] {
-  return greetings.map((greeting) => ({
-    lineage: { clusterId: clusterIdIn(greeting) ?? 0n, ancestors: greeting.ancestors },
-    where: greeting.url,
-    peerUrl: greeting.url,
+export function sightingsAt(serverInfos: readonly PeerServerInfo[]): Sighting[] {
+  return serverInfos.map((serverInfo) => ({
+    lineage: { clusterId: clusterIdIn(serverInfo) ?? 0n, ancestors: serverInfo.ancestors },
+    where: serverInfo.url,
+    peerUrl: serverInfo.url,
   }));
 }
 

@@ -1,6 +1,6 @@
 import type { OtherCluster, ReviewInput, SideReport } from "../facts";
 import { mayBeClone } from "../record";
-import { greeted, safeUrls, withoutOriginals } from "./greetings";
+import { successfulProbes, safeUrls, withoutOriginals } from "./greetings";
 import { listedUrls, observePeers, type Peers } from "./peers";
 import { strangerOnOtherBrokers, strangerOnSameBrokers, type Stranger } from "./strangers";
 import { isBinding, sightingsAt, successorsAmong, type Sighting, type Successor } from "./successors";
@@ -40,7 +40,7 @@ export interface ReceivedSideReport extends SideReport {
 
 export function observe(input: ReviewInput): Observations {
   const { flags, cluster, record, lineage, responses } = input;
-  const greetings = greeted(responses.greetings);
+  const serverInfos = successfulProbes(responses.serverInfos);
   const peers = observePeers(input);
   const successors = successorsAmong(visibleMembers(input), lineage);
   const reports = collectSideReports(input);
@@ -54,9 +54,9 @@ export function observe(input: ReviewInput): Observations {
     onSameBrokers: strangerOnSameBrokers(input),
     onOtherBrokers: strangerOnOtherBrokers(input),
     thirdCluster: peers.rivals.find((rival) => rival.isUnrelated === true && !isReporter(rival)),
-    selfUrls: greetings.flatMap(({ url, isSelf }) => (isSelf === true ? url : [])),
+    selfUrls: serverInfos.flatMap(({ url, isSelf }) => (isSelf === true ? url : [])),
     safeUrls: mayBeClone(record.addresses)
-      ? safeUrls(listedUrls(input), greetings, record.addresses, flags.brokersOf(cluster, lineage.clusterId))
+      ? safeUrls(listedUrls(input), serverInfos, record.addresses, flags.brokersOf(cluster, lineage.clusterId))
       : undefined,
   };
 }
@@ -65,25 +65,25 @@ export function observe(input: ReviewInput): Observations {
 export function seesPredecessor({ flags, cluster, lineage, responses }: ReviewInput): boolean {
   const [source] = lineage.ancestors;
   if (source === undefined) return false;
-  const { greetings, notices = [] } = responses;
+  const { serverInfos, notices = [] } = responses;
   return flags.hasOwnBroker
-    ? greeted(greetings).some((info) => info.brokerCluster === flags.brokersOf(cluster, source.clusterId))
+    ? successfulProbes(serverInfos).some((info) => info.brokerCluster === flags.brokersOf(cluster, source.clusterId))
     : notices.some((notice) => notice.leader !== undefined && notice.lineage?.clusterId === source.clusterId);
 }
 
-function visibleMembers({ flags, record, responses: { greetings, notices = [] } }: ReviewInput): Sighting[] {
+function visibleMembers({ flags, record, responses: { serverInfos, notices = [] } }: ReviewInput): Sighting[] {
   return flags.hasOwnBroker
-    ? sightingsAt(withoutOriginals(greeted(greetings), record.addresses))
+    ? sightingsAt(withoutOriginals(successfulProbes(serverInfos), record.addresses))
     : notices.flatMap(({ name, lineage }) => (lineage ? { lineage, where: name } : []));
 }
 
 function collectSideReports({ flags, cluster, lineage, responses }: ReviewInput): ReceivedSideReport[] {
-  const { sideReports = [], notices = [], greetings } = responses;
+  const { sideReports = [], notices = [], serverInfos } = responses;
   return [...sideReports, ...notices.flatMap(({ sideReport }) => sideReport ?? [])]
     .filter(({ about }) => about === lineage.clusterId)
     .map((report) => {
       const brokers = flags.brokersOf(cluster, report.from);
-      const urls = greeted(greetings).flatMap(({ url, brokerCluster }) =>
+      const urls = successfulProbes(serverInfos).flatMap(({ url, brokerCluster }) =>
         brokerCluster === brokers ? url : [],
       );
       return {

@@ -7,7 +7,7 @@ import {
   OWN_LINEAGE,
   reviewed,
 } from "../../testing/running-member";
-import { FLAGS, greeting, LINEAGE, RUN, says, withAdvice } from "../../testing/starting-member";
+import { FLAGS, serverInfo, LINEAGE, RUN, says, withAdvice } from "../../testing/starting-member";
 import type { InitialMemberResponse, Notice } from "../facts";
 
 const stranger = (name: string, leader?: bigint) =>
@@ -25,7 +25,7 @@ describe("a forced member", () => {
   });
 
   it("leaves the others time to give way before it reports them", () => {
-    const found = reviewed({ responses: { greetings: [greeting("m2")] }, metMs: 0 });
+    const found = reviewed({ responses: { serverInfos: [serverInfo("m2")] }, metMs: 0 });
     expect(found).toEqual({ meetsOtherBrokers: true, changes: [] });
   });
 });

@@ -1,6 +1,6 @@
 import {
   FENCED,
-  greetingOf,
+  successorServerInfo,
   NEW,
   OLD,
   SUCCESSOR_RECOVERY_ID,
@@ -14,7 +14,7 @@ import type { Notice } from "../facts";
 import { ACTIVE_RECORD } from "../record";
 
 describe("a running member of a predecessor", () => {
-  const heard = { greetings: [greetingOf(NEW)] };
+  const heard = { serverInfos: [successorServerInfo(NEW)] };
   const writes = { after: REPLACED_AT + 1, isUnused: false, lacks: () => false };
 
   it("restarts to read its log, and lets that start find the successor", () => {
@@ -74,9 +74,9 @@ describe("a running member of a predecessor", () => {
   });
 
   it("is fenced by a successor without a revision if it has a leader", () => {
-    const greetings = [greetingOf({ ...NEW, ancestors: [{ clusterId: 8n, mark: 5 }] })];
-    expect(recordAfter(reviewedIn(OLD, { responses: { greetings } }), RUN).splitBrain.state).toBe("fenced");
-    expect(effectsOf(reviewedIn(OLD, { responses: { greetings } }, false))).toEqual({
+    const serverInfos = [successorServerInfo({ ...NEW, ancestors: [{ clusterId: 8n, mark: 5 }] })];
+    expect(recordAfter(reviewedIn(OLD, { responses: { serverInfos } }), RUN).splitBrain.state).toBe("fenced");
+    expect(effectsOf(reviewedIn(OLD, { responses: { serverInfos } }, false))).toEqual({
       changes: [],
       restarts: true,
     });

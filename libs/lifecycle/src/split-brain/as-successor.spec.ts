@@ -1,13 +1,13 @@
 import { withLossConfirmed } from "@quorate/lineage";
 import { NEW, REPLACED, reviewedIn, SERVING, sideReport } from "../../testing/recovered-cluster";
 import { effectsOf, recordAfter } from "../../testing/running-member";
-import { FLAGS, greeting, RUN } from "../../testing/starting-member";
+import { FLAGS, serverInfo, RUN } from "../../testing/starting-member";
 import type { Notice, SideReport } from "../facts";
 
 describe("a running member of a successor", () => {
   const unused = { writes: { after: 0, isUnused: true, lacks: () => false } };
   const hearing = (state: SideReport["state"]) => ({
-    greetings: [greeting("m3")],
+    serverInfos: [serverInfo("m3")],
     sideReports: [sideReport(state)],
   });
 

@@ -2,7 +2,7 @@ import { ANY_MARK, KEEP_GRACE_MS, withLossConfirmed } from "@quorate/lineage";
 import {
   FAILED_OVER,
   FENCED,
-  greetingOf,
+  successorServerInfo,
   NEW,
   SUCCESSOR_RECOVERY_ID,
   FOLLOWER_INTENT,
@@ -13,7 +13,7 @@ import {
   queryStep,
   dataUpTo,
   FORK,
-  greeting,
+  serverInfo,
   IDENTITY,
   next,
   REPLACED_AT,
@@ -26,11 +26,11 @@ import type { OwnData } from "../facts";
 import type { MemberRecord } from "../record";
 
 describe("a member of a replaced cluster", () => {
-  const greetings = [successor(5)];
+  const serverInfos = [successor(5)];
   const late = { ...dataUpTo(12), ledAt: REPLACED_AT + 1, wroteAt: REPLACED_AT + 1 };
 
   it("measures its data before it gives way", () => {
-    expect(next({}, {}, { greetings, ownData: undefined })).toEqual(queryStep("ownData", { fork: FORK }));
+    expect(next({}, {}, { greetings: serverInfos, ownData: undefined })).toEqual(queryStep("ownData", { fork: FORK }));
   });
 
   it.each([
@@ -61,10 +61,10 @@ describe("a member of a replaced cluster", () => {
   });
 
   it("goes by a peer that knows the fork", () => {
-    const vague = greeting("m3", { ancestors: [{ clusterId: 8n, mark: 5 }] });
+    const vague = serverInfo("m3", { ancestors: [{ clusterId: 8n, mark: 5 }] });
     for (const both of [
-      [vague, ...greetings],
-      [...greetings, vague],
+      [vague, ...serverInfos],
+      [...serverInfos, vague],
     ])
       expect(next({}, {}, { greetings: both })).toHaveProperty("record.retirement", {
         state: "replaced",
@@ -73,7 +73,7 @@ describe("a member of a replaced cluster", () => {
   });
 
   it("keeps later writes also if the new cluster was made from another ancestor", () => {
-    const forkless = greeting("m3", { ancestors: [{ clusterId: 8n, mark: 5, replacedAt: REPLACED_AT }] });
+    const forkless = serverInfo("m3", { ancestors: [{ clusterId: 8n, mark: 5, replacedAt: REPLACED_AT }] });
     const ownData = { ...late, fork: undefined };
     expect(next({}, {}, { greetings: [forkless], ownData })).toHaveProperty(
       "record.splitBrain.state",
@@ -88,7 +88,7 @@ describe("a member of a replaced cluster", () => {
 
   it("gives way with later writes if its data are retired, and keeps the first note of them", () => {
     const extraWrites = { fromRevision: 3, toRevision: 8 };
-    expect(next({}, retired("diverged", { extraWrites }), { greetings, ownData: late })).toHaveProperty(
+    expect(next({}, retired("diverged", { extraWrites }), { greetings: serverInfos, ownData: late })).toHaveProperty(
       "record.retirement",
       {
         state: "replaced",
@@ -99,7 +99,7 @@ describe("a member of a replaced cluster", () => {
   });
 
   it("keeps the writes that it has taken on older disks since the recovery, or reports them", () => {
-    const record = (ownData: OwnData) => next({}, {}, { greetings, ownData });
+    const record = (ownData: OwnData) => next({}, {}, { greetings: serverInfos, ownData });
     expect(record({ ...late, revision: 4 })).toHaveProperty("record.splitBrain.state", "fenced");
     const short = { ...dataUpTo(9), ledAt: REPLACED_AT + 1, revision: 4 };
     expect(record(short)).toHaveProperty("record.retirement.extraWrites", { toRevision: 4 });
@@ -112,14 +112,14 @@ describe("a member of a replaced cluster", () => {
 
   it("gives way if the successor has all its entries, whatever the clocks say", () => {
     const ownData = { ...dataUpTo(10), ledAt: REPLACED_AT + 1, revision: 8 };
-    expect(next({}, {}, { greetings, ownData })).toHaveProperty("record.retirement.state", "replaced");
+    expect(next({}, {}, { greetings: serverInfos, ownData })).toHaveProperty("record.retirement.state", "replaced");
   });
 });
 
 describe("a starting member of a predecessor", () => {
   const late = { ...dataUpTo(12), wroteAt: REPLACED_AT + 1 };
   const met = (ownData: OwnData, record: Partial<MemberRecord> = {}, lineage = NEW) =>
-    next({}, usedWith(record), { greetings: [greetingOf(lineage)], ownData });
+    next({}, usedWith(record), { greetings: [successorServerInfo(lineage)], ownData });
 
   it.each([9, 10])("follows with its data if its log ends at %i, within the successor's", (index) => {
     expect(met(dataUpTo(index))).toHaveProperty("record.recovery", {
@@ -168,7 +168,7 @@ describe("a member that hears of a failover", () => {
       {},
       {},
       {
-        greetings: [greeting("m2", { brokerCluster: "c~19", ancestors })],
+        greetings: [serverInfo("m2", { brokerCluster: "c~19", ancestors })],
         ownData: { ...dataUpTo(index), isLearner, wroteAt: 4000 },
       },
     );

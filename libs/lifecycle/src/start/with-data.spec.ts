@@ -4,7 +4,7 @@ import {
   dataUpTo,
   DRAWS_NEW_ID,
   emptyWith,
-  greeting,
+  serverInfo,
   IDENTITY,
   LEADER,
   LINEAGE,
@@ -57,11 +57,11 @@ describe("a member with data", () => {
     ["the address of its last start", "http://old", "m1", "member-claimed"],
     ["an address that it has left to another member", "http://old", "m4", undefined],
   ])("is a clone if its name answers before it listens: %s", (_, url, name, code) => {
-    const greetings = [{ url, name, cluster: "c", brokerCluster: "c", ancestors: [] }];
+    const serverInfos = [{ url, name, cluster: "c", brokerCluster: "c", ancestors: [] }];
     const step = advised(
       {},
       usedWith({ addresses: { own: ["http://old"] } }),
-      { greetings },
+      { greetings: serverInfos },
       { network: undefined },
     );
     expect(step).toMatchObject(
@@ -72,22 +72,22 @@ describe("a member with data", () => {
   });
 
   it("is no clone if it has swapped its volume with another member", () => {
-    const greetings = [{ url: "http://old", name: "m1", cluster: "c", brokerCluster: "c", ancestors: [] }];
+    const serverInfos = [{ url: "http://old", name: "m1", cluster: "c", brokerCluster: "c", ancestors: [] }];
     const record = { ...RUN, addresses: { own: ["http://old"] } };
     const flags = { name: "m2", peerUrls: ["http://m2"] };
-    expect(next(flags, { record }, { greetings }, { network: undefined }).kind).toBe("connect");
+    expect(next(flags, { record }, { greetings: serverInfos }, { network: undefined }).kind).toBe("connect");
   });
 
   it("is no clone if it is the only member, because its clone takes no vote from it", () => {
-    const greetings = [{ url: "http://m1", name: "m1", cluster: "c", brokerCluster: "c", ancestors: [] }];
+    const serverInfos = [{ url: "http://m1", name: "m1", cluster: "c", brokerCluster: "c", ancestors: [] }];
     const record = { ...RUN, identity: { ...IDENTITY, peers: [] } };
-    expect(next({}, { record }, { greetings }, { network: undefined }).kind).toBe("connect");
+    expect(next({}, { record }, { greetings: serverInfos }, { network: undefined }).kind).toBe("connect");
   });
 
   it.each([
-    ["under its name at another member's address", greeting("m1", { url: "http://m2" }), OFFLINE],
-    ["under its name in another cluster", greeting("m1", { brokerCluster: "c~9" }), OFFLINE],
-    ["at its address while it listens there itself", greeting("m1"), {}],
+    ["under its name at another member's address", serverInfo("m1", { url: "http://m2" }), OFFLINE],
+    ["under its name in another cluster", serverInfo("m1", { brokerCluster: "c~9" }), OFFLINE],
+    ["at its address while it listens there itself", serverInfo("m1"), {}],
   ])("is no clone of what answers %s", (_, response, more) => {
     expect(next({}, {}, { greetings: [response] }, more).kind).not.toBe("refuse");
   });
@@ -95,9 +95,9 @@ describe("a member with data", () => {
 
 describe("a member that has followed a failover", () => {
   it("keeps the log of a voter, which then asks for its place, and joins anew if it was removed", () => {
-    const greetings = [greeting("m2", { brokerCluster: "c~19", ancestors: [FAILED_OVER] })];
+    const serverInfos = [serverInfo("m2", { brokerCluster: "c~19", ancestors: [FAILED_OVER] })];
     const ownData = { ...dataUpTo(10), isLearner: false, wroteAt: 4000 };
-    expect(next({}, {}, { greetings, ownData })).toMatchObject({
+    expect(next({}, {}, { greetings: serverInfos, ownData })).toMatchObject({
       record: { recovery: { state: "applying", order: { mayBeUnlisted: true } } },
     });
     const record = afterRecovery(RUN, { ...FOLLOWER_INTENT, mayBeUnlisted: true });

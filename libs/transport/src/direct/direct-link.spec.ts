@@ -7,7 +7,7 @@ import type { RequestResult, Transport } from "../transport";
 import { MemoryChannels } from "../../testing/memory-channels";
 import { DirectConnections } from "./direct-connections";
 import { DirectSession } from "./direct-session";
-import { GREETING_HEADER } from "./greeting";
+import { HELLO_HEADER } from "./greeting";
 
 /** A node that answers on `own.*`, and a gateway that asks it. */
 class TestProcess {
@@ -324,7 +324,7 @@ describe("DirectLink", () => {
     const place = new TestProcess();
     const forged: LinkMessage[] = [];
     place.gateway.subscribe("q.raft.r.DIRECT", (message) => forged.push(message as LinkMessage));
-    const headers = { [GREETING_HEADER]: `0 ${"s".repeat(20)} q.raft` };
+    const headers = { [HELLO_HEADER]: `0 ${"s".repeat(20)} q.raft` };
     place.gateway.publish("own.x", utf8("1"), { headers });
     place.time.advance(100);
     expect(place.heard).toEqual(["1"]);

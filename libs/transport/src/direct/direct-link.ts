@@ -6,13 +6,13 @@ import { DirectSession } from "./direct-session";
 import {
   channelKey,
   decodeOffer,
-  encodeGreeting,
+  encodeHello,
   encodeOffer,
-  GREETING_HEADER,
-  greetingOf,
+  HELLO_HEADER,
+  readHello,
   isProof,
   proofOf,
-  type Greeting,
+  type DirectHello,
   type Offer,
 } from "./greeting";
 import { Offers } from "./offers";
@@ -125,7 +125,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
       subject,
       payload,
       reply,
-      hello === undefined ? headers : { ...headers, [GREETING_HEADER]: encodeGreeting(hello) },
+      hello === undefined ? headers : { ...headers, [HELLO_HEADER]: encodeHello(hello) },
     );
   }
 
@@ -136,7 +136,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     }
     if (queue !== undefined) return this.link.subscribe(subject, queue, receive);
     const subscription = this.link.subscribe(subject, queue, (message) => {
-      const hello = greetingOf(message.headers);
+      const hello = readHello(message.headers);
       if (hello !== undefined) this.#sendOffer(message.subject, hello, receive);
       receive(message);
     });
@@ -200,7 +200,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   }
 
   /** Creates the hello that starts a handshake for `subject`. Returns `undefined` if the subject can't use a direct connection, or a hello was sent recently. */
-  #createHello(subject: string, existingRoute: Way | undefined): Greeting | undefined {
+  #createHello(subject: string, existingRoute: Way | undefined): DirectHello | undefined {
     if (existingRoute === undefined && !this.options.hasOneReceiver(subject)) return undefined;
     const now = this.dependencies.clock.now();
     const route = existingRoute ?? new Way(subject);
@@ -208,11 +208,11 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     if (!route.isDue(now)) return undefined;
     const hello = { number: this.#helloCount, inbox: this.inbox, secret: this.dependencies.drawSecret() };
     this.#helloCount += 1;
-    route.greeted(hello, now);
+    route.recordHelloSent(hello, now);
     return hello;
   }
 
-  #sendOffer(subject: string, hello: Greeting, receive: LinkReceiver): void {
+  #sendOffer(subject: string, hello: DirectHello, receive: LinkReceiver): void {
     const to = `${hello.inbox}.${OFFER_SUFFIX}`;
     if (!this.options.acceptsReply(to)) return;
     const offer = this.#offers.make(subject, hello, receive, this.#helloCount);
@@ -228,21 +228,21 @@ export class DirectLink extends LinkLayer implements BrokerLink {
       return this.#sessions.get(inbox)?.showOwner(secret);
     }
     const offer = decodeOffer(payload);
-    const route = [...this.#routes.values()].find(({ greeting }) => greeting?.number === offer?.greeting);
-    if (offer === undefined || route?.greeting === undefined) return;
-    route.wanted = { id: offer.id, key: channelKey(route.greeting.secret, offer.secret) };
-    route.greeting = undefined;
+    const route = [...this.#routes.values()].find(({ pendingHello: hello }) => hello?.number === offer?.greeting);
+    if (offer === undefined || route?.pendingHello === undefined) return;
+    route.wanted = { id: offer.id, key: channelKey(route.pendingHello.secret, offer.secret) };
+    route.pendingHello = undefined;
     if (this.#shouldPeerDial(offer)) this.#waitingForIncoming.set(offer.inbox, route);
     else this.#acceptOffer(route, offer);
   };
 
   /** True if the other side has an offer from this side too, and will open the connection. If both sides dialed, there would be two connections, each with messages in one direction only, and their senders would ping all the time. If no connection comes, the next offer ends the wait. */
-  #shouldPeerDial({ inbox, greeting }: Offer): boolean {
+  #shouldPeerDial({ inbox, greeting: hello }: Offer): boolean {
     if (this.#sessions.has(inbox) || this.#waitingForOutgoing.has(inbox)) return false;
     if (this.#takeWaitingRoute(inbox) !== undefined) return false;
     const ownOffer = this.#offers.latestTo(inbox);
     // The side that sent its hello first dials. If both sent theirs at the same time, their inboxes decide.
-    return ownOffer !== undefined && (greeting >= ownOffer.greetedBefore || inbox < this.inbox);
+    return ownOffer !== undefined && (hello >= ownOffer.hellosSent || inbox < this.inbox);
   }
 
   #takeWaitingRoute(inbox: string): Way | undefined {

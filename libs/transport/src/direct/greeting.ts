@@ -13,9 +13,9 @@ import { ADDRESSES_MAX } from "./peer-channels";
  */
 
 /** The name of the header that carries a hello. Releases that don't know it ignore it. */
-export const GREETING_HEADER = "Quorate-Direct";
+export const HELLO_HEADER = "Quorate-Direct";
 
-export interface Greeting {
+export interface DirectHello {
   /** The sequence number, which distinguishes the hellos of one sender. */
   readonly number: number;
   readonly inbox: string;
@@ -35,13 +35,13 @@ export interface Offer {
 
 const SECRET = /^[\w-]{16,64}$/;
 
-export function encodeGreeting({ number, inbox, secret }: Greeting): string {
+export function encodeHello({ number, inbox, secret }: DirectHello): string {
   return `${number} ${secret} ${inbox}`;
 }
 
 /** Reads the hello from a message's headers. Returns `undefined` if there is none, or it has an unknown format. */
-export function greetingOf(headers: Headers | undefined): Greeting | undefined {
-  const text = headers?.[GREETING_HEADER];
+export function readHello(headers: Headers | undefined): DirectHello | undefined {
+  const text = headers?.[HELLO_HEADER];
   if (text === undefined) return undefined;
   const [number = "", secret = "", inbox = "", ...extraFields] = text.split(" ");
   if (!/^\d{1,15}$/.test(number) || !SECRET.test(secret) || inbox === "" || extraFields.length > 0) return undefined;

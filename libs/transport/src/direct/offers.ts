@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
 import type { LinkReceiver } from "../broker-link";
-import { channelKey, isProof, proofOf, type Greeting, type Offer } from "./greeting";
+import { channelKey, isProof, proofOf, type DirectHello, type Offer } from "./greeting";
 import type { PeerChannel, PeerChannels } from "./peer-channels";
 import type { DirectSession } from "./direct-session";
 
@@ -16,7 +16,7 @@ interface PendingOffer {
   readonly inbox: string;
   readonly key: Uint8Array;
   /** How many hellos this client had sent when it made the offer. */
-  readonly greetedBefore: number;
+  readonly hellosSent: number;
   readonly end: () => void;
 }
 
@@ -41,7 +41,7 @@ export class Offers {
    */
   make(
     subject: string,
-    hello: Greeting,
+    hello: DirectHello,
     receive: LinkReceiver,
     hellosSent: number,
   ): Omit<Offer, "inbox"> | undefined {
@@ -60,12 +60,12 @@ export class Offers {
       timer.cancel();
       expected.cancel();
     };
-    this.#pending.set(id, { subject, receive, inbox, key, greetedBefore: hellosSent, end });
+    this.#pending.set(id, { subject, receive, inbox, key, hellosSent, end });
     return { greeting: hello.number, id, secret, addresses };
   }
 
   /** Returns the newest pending offer to the client with this inbox. */
-  latestTo(inbox: string): Pick<PendingOffer, "greetedBefore"> | undefined {
+  latestTo(inbox: string): Pick<PendingOffer, "hellosSent"> | undefined {
     return [...this.#pending.values()].findLast((offer) => offer.inbox === inbox);
   }
 

@@ -1,6 +1,6 @@
 import { BackOff } from "@quorate/base";
 import type { DirectSession } from "./direct-session";
-import type { Greeting } from "./greeting";
+import type { DirectHello } from "./greeting";
 
 /** An offer that this client has accepted, and that the other side has yet to confirm. */
 export interface Wanted {
@@ -12,7 +12,7 @@ export interface Wanted {
 export class Way {
   session: DirectSession | undefined;
   /** The last hello that was sent, until its offer arrives. */
-  greeting: Greeting | undefined;
+  pendingHello: DirectHello | undefined;
   wanted: Wanted | undefined;
   #nextHelloAt = -Infinity;
   readonly #backOff = new BackOff({ firstMs: 1000, maxMs: 60_000 });
@@ -23,8 +23,8 @@ export class Way {
     return now >= this.#nextHelloAt;
   }
 
-  greeted(hello: Greeting, now: number): void {
-    this.greeting = hello;
+  recordHelloSent(hello: DirectHello, now: number): void {
+    this.pendingHello = hello;
     this.#nextHelloAt = now + this.#backOff.next();
   }
 

@@ -12,7 +12,7 @@ const LINE_BYTES_MAX = 256;
  *
  * @returns False if the other side doesn't know the key, or doesn't speak this protocol.
  */
-export async function greetPlain(socket: Socket, { id, key }: ChannelSecret): Promise<boolean> {
+export async function dialPlainHandshake(socket: Socket, { id, key }: ChannelSecret): Promise<boolean> {
   const ownNonce = randomBytes(NONCE_BYTES).toString("base64url");
   socket.write(`${id} ${ownNonce}\n`);
   const [peerNonce = "", proof = ""] = (await readLine(socket)).split(" ");

@@ -1,7 +1,7 @@
 import { connect as connectTcp, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { connect as connectTls, createServer as createTlsServer, type TLSSocket } from "node:tls";
 import type { ChannelSecret, PeerChannel, PeerChannels } from "../direct/peer-channels";
-import { acceptPlainHandshake, greetPlain } from "./plain-handshake";
+import { acceptPlainHandshake, dialPlainHandshake } from "./plain-handshake";
 import { TcpChannel } from "./tcp-channel";
 
 export interface TcpChannelsOptions {
@@ -113,7 +113,7 @@ export class TcpChannels implements PeerChannels {
             checkServerIdentity: () => undefined, // knowing the key is the identity
           }).once("secureConnect", opened)
         : connectTcp(endpoint, () => {
-            void greetPlain(socket, secret).then((isAuthenticated) => (isAuthenticated ? opened() : socket.destroy()));
+            void dialPlainHandshake(socket, secret).then((isAuthenticated) => (isAuthenticated ? opened() : socket.destroy()));
           });
     socket.setTimeout(HANDSHAKE_MS, () => socket.destroy());
     socket.on("error", () => undefined); // "close" follows

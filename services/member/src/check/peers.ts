@@ -1,5 +1,5 @@
 import { messageOf } from "@quorate/base";
-import { Greetings, reasonInFiles, reasonForRelay, type PeerOptions } from "@quorate/broker";
+import { ServerInfoReader, reasonInFiles, reasonForRelay, type PeerOptions } from "@quorate/broker";
 import { ok, warning, type Finding } from "@quorate/options";
 import { TlsFilesError } from "@quorate/tls";
 import { filesFinding, RESPONSE_TIMEOUT_MS } from "./finding";
@@ -30,7 +30,7 @@ const UNREACHABLE_CODES = new Set([
 export async function checkPeers({ urls, options }: PlannedPeers): Promise<Finding[]> {
   const fileFindings = checkPeerFiles({ urls, options });
   if (fileFindings.length > 0) return fileFindings;
-  const serverInfoReader = new Greetings(options, urls);
+  const serverInfoReader = new ServerInfoReader(options, urls);
   const results = await Promise.all(urls.map((url) => serverInfoReader.of(url, RESPONSE_TIMEOUT_MS)));
   const problems = results.map((result) => ("server" in result ? undefined : result));
   const isUnreachable = (problem: NodeJS.ErrnoException | undefined): boolean => UNREACHABLE_CODES.has(problem?.code ?? "");
@@ -60,7 +60,7 @@ export async function checkPeers({ urls, options }: PlannedPeers): Promise<Findi
 export function checkPeerFiles({ urls, options }: PlannedPeers): Finding[] {
   try {
     if (reasonForRelay(options, urls) === undefined) reasonInFiles(options);
-    void new Greetings(options, urls);
+    void new ServerInfoReader(options, urls);
     return [];
   } catch (error) {
     if (error instanceof TlsFilesError) return [filesFinding(error)];

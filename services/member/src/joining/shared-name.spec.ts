@@ -6,16 +6,16 @@ import { OtherNameError, SharedName } from "./shared-name";
 /** Returns the name to which a member of the etcd cluster 7 goes over: at once, and after three seconds. */
 async function namesOf(own: string, peer: string, { clusterId = 7n, gaveUpPreferredName = false } = {}) {
   const clock = new VirtualTime();
-  const greeting = Promise.resolve({
+  const serverInfo = Promise.resolve({
     cluster: peer,
     id: "broker",
     server: serverNameOf({ member: "m2", ancestors: [], etcdClusterId: clusterId }),
   });
   using name = new SharedName(
     { cluster: own, clusterId: 7n, peerUrls: ["http://m2:2380"], gaveUpPreferredName },
-    { greetings: { of: () => greeting }, clock },
+    { serverInfos: { of: () => serverInfo }, clock },
   );
-  await greeting;
+  await serverInfo;
   return [0, 3000].map((ms) => {
     clock.advance(ms);
     try {

@@ -1,5 +1,5 @@
 import { pause, type Clock } from "@quorate/base";
-import type { Greetings } from "@quorate/broker";
+import type { ServerInfoReader } from "@quorate/broker";
 import { MEMBER_OPTIONS } from "../options/member-option-definitions";
 import { brokerNameOf, titleIn } from "./broker-names";
 
@@ -38,7 +38,7 @@ export class SharedName implements Disposable {
 
   constructor(
     private readonly options: SharedNameOptions,
-    private readonly dependencies: { readonly greetings: Pick<Greetings, "of">; readonly clock: Clock },
+    private readonly dependencies: { readonly serverInfos: Pick<ServerInfoReader, "of">; readonly clock: Clock },
   ) {
     for (const url of options.peerUrls) void this.#pollPeer(url);
   }
@@ -61,9 +61,9 @@ export class SharedName implements Disposable {
   }
 
   async #pollPeer(url: string): Promise<void> {
-    const { greetings, clock } = this.dependencies;
+    const { serverInfos, clock } = this.dependencies;
     while (!this.#isDisposed) {
-      const serverInfo = await greetings.of(url, SERVER_INFO_TIMEOUT_MS);
+      const serverInfo = await serverInfos.of(url, SERVER_INFO_TIMEOUT_MS);
       // Another cluster may have got the address of a lost member.
       const isPeer =
         "server" in serverInfo && titleIn(serverInfo.server).etcdClusterId === this.options.clusterId;

@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock } from "@quorate/base";
-import { Callers, Greetings } from "@quorate/broker";
+import { Callers, ServerInfoReader } from "@quorate/broker";
 import {
   NO_RECORD,
   retirementIn,
@@ -73,7 +73,7 @@ import { settleDirectory, tryMarkTakeover } from "../takeover/settle-folder";
 import { Takeover } from "../takeover/takeover";
 import { readTakeover } from "../takeover/takeover-record";
 import { flagsOf } from "./member-flags";
-import { PeerGreetings } from "./peer-greetings";
+import { ServerInfoProber } from "./peer-greetings";
 
 export interface MemberHostDependencies {
   readonly logger: Logger;
@@ -89,7 +89,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   broker: MemberBroker | undefined;
   readonly probes = new StartProbes();
   #flags: Flags;
-  #serverInfoProber: PeerGreetings;
+  #serverInfoProber: ServerInfoProber;
   #isSettled = false;
   #hasWarned = false;
   /** Device and inode of the broker's credentials file. They change if a volume is mounted over the data directory later. */
@@ -109,7 +109,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   ) {
     super(nodeOptionsOf(given, memberSettingsOf(given)), { logger: dependencies.logger });
     this.#flags = flagsOf(given);
-    this.#serverInfoProber = new PeerGreetings(given, () => this.broker?.id);
+    this.#serverInfoProber = new ServerInfoProber(given, () => this.broker?.id);
   }
 
   get settings(): MemberSettings {
@@ -164,12 +164,12 @@ export class MemberHost extends NodeHost implements WatchedHost {
       return responses;
     }
     const { urls, purpose, waitsFor } = question;
-    if (purpose === "check") return { greetings: await this.#serverInfoProber.lately(urls) };
+    if (purpose === "check") return { serverInfos: await this.#serverInfoProber.lately(urls) };
     if (purpose === "join" && this.#callerListener === undefined) {
       this.#callerListener = new Callers();
       await this.#callerListener.listen(this.given, this.dependencies.logger);
     }
-    return { greetings: await this.#serverInfoProber.of(urls, purpose, waitsFor) };
+    return { serverInfos: await this.#serverInfoProber.of(urls, purpose, waitsFor) };
   }
 
   override get givenDir(): string {
@@ -190,10 +190,10 @@ export class MemberHost extends NodeHost implements WatchedHost {
   async probeBrokers(
     peerUrls: readonly string[],
     connected: readonly string[] = [],
-  ): Promise<Pick<QueryResponses, "greetings" | "callers" | "sideReports">> {
+  ): Promise<Pick<QueryResponses, "serverInfos" | "callers" | "sideReports">> {
     const urls = this.broker === undefined ? [] : [...peerUrls, ...this.#flags.givenPeers];
     return {
-      greetings: await this.#serverInfoProber.watch(urls, connected, this.network?.brokerCluster),
+      serverInfos: await this.#serverInfoProber.watch(urls, connected, this.network?.brokerCluster),
       callers: this.callers(),
       sideReports: this.#sideReports(),
     };
@@ -288,7 +288,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     const peerUrls = this.broker === undefined ? [] : identity.peers.filter(isUsableUrl);
     using nameNegotiation = new SharedName(
       { cluster, clusterId, peerUrls, gaveUpPreferredName },
-      { greetings: new Greetings(this.given, peerUrls), clock: systemClock },
+      { serverInfos: new ServerInfoReader(this.given, peerUrls), clock: systemClock },
     );
     const { electionTimeout: electionTimeoutMs, keepRevisions } = this.given;
     const takeover = new Takeover(
@@ -385,7 +385,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
       options.natsUrl === undefined ? await this.#natsPorts.choose(options, choosesNatsPort) : {};
     this.given = { ...options, ...access };
     this.#flags = flagsOf(this.given);
-    this.#serverInfoProber = new PeerGreetings(this.given, () => this.broker?.id);
+    this.#serverInfoProber = new ServerInfoProber(this.given, () => this.broker?.id);
     await this.probes.close();
     await checkOwnAddresses(this.given);
     const directory = this.#hasOwnData() ? undefined : etcdDirectory(options);

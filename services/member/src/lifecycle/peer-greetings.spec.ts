@@ -2,14 +2,14 @@ import dns from "node:dns/promises";
 import { once } from "node:events";
 import { createServer, type AddressInfo } from "node:net";
 import { VirtualTime } from "@quorate/base";
-import { PeerGreetings } from "./peer-greetings";
+import { ServerInfoProber } from "./peer-greetings";
 
 /** A member that watches the broker of one peer, which counts its connections. */
 class WatchedPeer implements Disposable {
   connections = 0;
   brokerCluster = "c";
   readonly clock = new VirtualTime();
-  readonly #greetings = new PeerGreetings({ listenPeerUrls: [] }, () => undefined, this.clock);
+  readonly #serverInfos = new ServerInfoProber({ listenPeerUrls: [] }, () => undefined, this.clock);
   readonly #server = createServer((socket) => {
     this.connections += 1;
     socket.on("error", () => undefined);
@@ -22,7 +22,7 @@ class WatchedPeer implements Disposable {
   async look({ isConnected = true } = {}): Promise<string | undefined> {
     if (!this.#server.listening) await once(this.#server, "listening");
     const url = `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
-    const [heard] = await this.#greetings.watch([url], isConnected ? [url] : [], "c");
+    const [heard] = await this.#serverInfos.watch([url], isConnected ? [url] : [], "c");
     this.clock.advance(10_000);
     return heard !== undefined && "brokerCluster" in heard ? heard.brokerCluster : undefined;
   }

@@ -1,16 +1,16 @@
 import { lookup } from "node:dns/promises";
 import { messageOf, startTimer, systemClock, type Clock } from "@quorate/base";
-import { Greetings, type PeerOptions } from "@quorate/broker";
-import type { QueryResponses, Greeting, GreetingPurpose, NoGreeting } from "@quorate/lifecycle";
+import { ServerInfoReader, type PeerOptions } from "@quorate/broker";
+import type { QueryResponses, PeerServerInfo, ProbePurpose, ServerInfoFailure } from "@quorate/lifecycle";
 import { parseListenUrl, socketPathOf } from "@quorate/options";
 import { isUsableUrl } from "../broker/peer-keeper";
 import { brokerNameOf, titleIn } from "../joining/broker-names";
 import { advertisedPeerUrls } from "../options/founder-check";
 
-type ProbeResults = QueryResponses["greetings"];
+type ProbeResults = QueryResponses["serverInfos"];
 
 /** The timeout of a probe, by its purpose. A peer whose machine is off delays each start by the time for a check. */
-const PROBE_TIMEOUT_MS: Readonly<Record<GreetingPurpose, number>> = {
+const PROBE_TIMEOUT_MS: Readonly<Record<ProbePurpose, number>> = {
   start: 700,
   check: 700,
   find: 2000,
@@ -24,10 +24,10 @@ const REUSE_MS = 5 * 60_000;
 const PEER_URL_HINT = "Give a member's peer URL, which usually has port 2380";
 
 /** Probes the brokers at peer URLs for their server info (NATS INFO). Only real peers count: their certificates are checked as for any connection between members. */
-export class PeerGreetings {
+export class ServerInfoProber {
   #last: { readonly urls: string; results: ProbeResults; refreshAt: number } | undefined;
   /** The server info of connected members, each with the IP addresses that its URL had at that time. */
-  #reusable: readonly { readonly greeting: Greeting; readonly addresses: string; readonly until: number }[] =
+  #reusable: readonly { readonly serverInfo: PeerServerInfo; readonly addresses: string; readonly until: number }[] =
     [];
 
   /** @param ownId Returns the id of this process's broker, while it runs. */
@@ -39,13 +39,13 @@ export class PeerGreetings {
 
   async of(
     peerUrls: readonly string[],
-    purpose: GreetingPurpose,
+    purpose: ProbePurpose,
     waitsFor: readonly string[] = [],
   ): Promise<ProbeResults> {
     const own = purpose === "start" ? [] : advertisedPeerUrls(this.options);
     const urls = [...new Set(peerUrls)].filter((url) => isUsableUrl(url) && !own.includes(url));
     if (urls.length === 0) return [];
-    const reader = new Greetings(this.options, urls, { isShortLived: true });
+    const reader = new ServerInfoReader(this.options, urls, { isShortLived: true });
     const probes = urls.map((url) =>
       probePeer(url, { purpose, graceMs: waitsFor.includes(url) ? GRACE_MS : 0, ownId: this.ownId() }, reader),
     );
@@ -75,22 +75,22 @@ export class PeerGreetings {
     );
     const now = this.clock.now();
     const reused = this.#reusable.filter(
-      ({ greeting, addresses, until }) => now < until && addresses === resolved.get(greeting.url),
+      ({ serverInfo, addresses, until }) => now < until && addresses === resolved.get(serverInfo.url),
     );
-    const others = urls.filter((url) => !reused.some(({ greeting }) => greeting.url === url));
+    const others = urls.filter((url) => !reused.some(({ serverInfo }) => serverInfo.url === url));
     const results = await this.of(others, "check");
     const added = results.flatMap((serverInfo) => {
       const addresses = resolved.get(serverInfo.url);
       const isPeer = "brokerCluster" in serverInfo && serverInfo.brokerCluster === brokerCluster;
-      return isPeer && addresses !== undefined ? { greeting: serverInfo, addresses, until: now + REUSE_MS } : [];
+      return isPeer && addresses !== undefined ? { serverInfo, addresses, until: now + REUSE_MS } : [];
     });
     this.#reusable = [...reused, ...added];
-    return [...results, ...reused.map(({ greeting }) => greeting)];
+    return [...results, ...reused.map(({ serverInfo }) => serverInfo)];
   }
 
-  /** See {@link Greetings.knock}. */
+  /** See {@link ServerInfoReader.knock}. */
   knock(url: string, cluster: string): void {
-    new Greetings(this.options, [url], { isShortLived: true }).knock(url, cluster, GRACE_MS);
+    new ServerInfoReader(this.options, [url], { isShortLived: true }).knock(url, cluster, GRACE_MS);
   }
 
   /** Probes like a check, but only the first call waits. Later calls return the last results, and refresh them in the background. So a peer whose machine is off doesn't slow down a member that polls. */
@@ -138,16 +138,16 @@ async function probePeer(
     purpose,
     graceMs,
     ownId,
-  }: { readonly purpose: GreetingPurpose; readonly graceMs: number; readonly ownId: string | undefined },
-  reader: Greetings,
+  }: { readonly purpose: ProbePurpose; readonly graceMs: number; readonly ownId: string | undefined },
+  reader: ServerInfoReader,
 ): Promise<ProbeResults[number]> {
-  const readInfo = (): ReturnType<Greetings["of"]> => reader.of(url, PROBE_TIMEOUT_MS[purpose], graceMs);
+  const readInfo = (): ReturnType<ServerInfoReader["of"]> => reader.of(url, PROBE_TIMEOUT_MS[purpose], graceMs);
   const first = await readInfo();
   // A connection that closes without a byte means a refused certificate, or a member that has just exited. A second try tells them apart.
   // The third cause, a broker that doesn't listen yet, is ruled out at the other end: see `PeerRelay.accept`.
   const serverInfo =
     purpose === "join" && "code" in first && first.code === "turned-away" ? await readInfo() : first;
-  const permanentFailure = (problem: string): NoGreeting => ({ url, problem, isFinal: true });
+  const permanentFailure = (problem: string): ServerInfoFailure => ({ url, problem, isFinal: true });
   if ("server" in serverInfo) {
     const { member, ancestors } = titleIn(serverInfo.server);
     if (serverInfo.isForClients) return permanentFailure(`this is a broker's address for applications. ${PEER_URL_HINT}`);

@@ -12,7 +12,7 @@ const SUCCESSOR = { cluster: "c", brokerCluster: "c~9" };
 async function checked(callers: readonly (typeof SUCCESSOR)[]): Promise<string[]> {
   const clock = new VirtualTime();
   const done: string[] = [];
-  const greetings = [{ ...SUCCESSOR, url: "http://m2", name: "m2", ancestors: [{ clusterId: 8n }] }];
+  const serverInfos = [{ ...SUCCESSOR, url: "http://m2", name: "m2", ancestors: [{ clusterId: 8n }] }];
   const host = {
     flags: () => ({ brokersOf: () => "c", initialMembers: [], hasOwnBroker: true }) as unknown as Flags,
     record: () => ACTIVE_RECORD,
@@ -20,7 +20,7 @@ async function checked(callers: readonly (typeof SUCCESSOR)[]): Promise<string[]
     givenDir: "dir",
     hasRecoveryIntent: () => Promise.resolve(false),
     callers: () => callers,
-    probeBrokers: () => Promise.resolve({ greetings, callers }),
+    probeBrokers: () => Promise.resolve({ serverInfos, callers }),
   };
   using watch = new RivalClusterMonitor(
     { memberId: 1n, cluster: "c", lineage: { clusterId: 8n, ancestors: [] } },

@@ -53,7 +53,7 @@ export interface WatchedHost extends Pick<LifecycleHost, "flags" | "write"> {
   probeBrokers?(
     peerUrls: readonly string[],
     connected?: readonly string[],
-  ): Promise<Pick<ReviewInput["responses"], "greetings" | "callers" | "sideReports">>;
+  ): Promise<Pick<ReviewInput["responses"], "serverInfos" | "callers" | "sideReports">>;
   /** Lets this member's broker connect to these peer URLs too. */
   call?(peerUrls: readonly string[]): void;
   /** Tells the member at this peer URL that a clone of its cluster runs. */

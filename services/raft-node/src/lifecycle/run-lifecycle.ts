@@ -125,7 +125,7 @@ export async function runLifecycle(
         await host.connect(step.network);
         connectedAt = clock.now();
         // Keep the brokers' server info: it doesn't depend on this connection, and a peer whose machine is off makes it slow to get.
-        responses = responses.greetings === undefined ? {} : { greetings: responses.greetings };
+        responses = responses.serverInfos === undefined ? {} : { serverInfos: responses.serverInfos };
         break;
       case "finish":
         await host.finish(step.work);

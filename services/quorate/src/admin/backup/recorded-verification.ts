@@ -1,7 +1,7 @@
 import { PointUnavailableError, type BackupRepository, type Manifest } from "@quorate/backup";
 import { CORRUPTION_CODES, recordVerification } from "@quorate/backup-agent";
 import { hasErrorCode } from "@quorate/base";
-import { readGreeting } from "@quorate/transport-nats";
+import { readBrokerFirstLine } from "@quorate/transport-nats";
 import { choosesCluster, clusterAddressOf } from "../../connection/cluster-resolver";
 import { BrokerConnection } from "./broker-connection";
 import type { StoreFlags } from "./target-access";
@@ -48,6 +48,6 @@ export async function recorded(
 async function isClusterStopped(flags: StoreFlags): Promise<boolean> {
   const { servers } = await clusterAddressOf(flags, "backup");
   const options = { timeoutMs: PORT_PROBE_TIMEOUT_MS, signal: new AbortController().signal };
-  const probes = await Promise.allSettled(servers.split(",").map((url) => readGreeting(url, options)));
+  const probes = await Promise.allSettled(servers.split(",").map((url) => readBrokerFirstLine(url, options)));
   return probes.every((probe) => probe.status === "rejected" && hasErrorCode(probe.reason, ["ECONNREFUSED"]));
 }
