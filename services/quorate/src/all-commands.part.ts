@@ -1,7 +1,7 @@
 import type { EtcdTool } from "./called-name";
 import { toolExitCode } from "./etcd-tools/tool-failures";
 import { toolProgram } from "./etcd-tools/tool-programs";
-import { toolWords } from "./etcd-tools/tool-words";
+import { normalizeToolArgs } from "./etcd-tools/tool-words";
 import { quorateProgram } from "./program";
 import { runProgram } from "./run-program";
 
@@ -14,7 +14,7 @@ export function runCommandLine(): void {
 export function runEtcdTool(name: EtcdTool): void {
   const program = toolProgram(name, process.argv.slice(2));
   runProgram(() => program, {
-    arrange: (args) => toolWords(args, program),
+    arrange: (args) => normalizeToolArgs(args, program),
     exitCodeAfter: toolExitCode,
     namesStatus: false,
   });

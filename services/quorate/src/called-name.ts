@@ -21,6 +21,6 @@ export function nameProcess(): void {
 }
 
 /** Turns etcd's arguments into those of `quorate`. */
-export function quorateWords(args: readonly string[], name: CalledName): readonly string[] {
+export function toQuorateArgs(args: readonly string[], name: CalledName): readonly string[] {
   return name === "etcd" ? ["member", "run", ...args] : args;
 }

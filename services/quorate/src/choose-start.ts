@@ -1,5 +1,5 @@
-import { quorateWords, type CalledName, type EtcdTool } from "./called-name";
-import { etcdctlWords } from "./endpoints/etcdctl-words";
+import { toQuorateArgs, type CalledName, type EtcdTool } from "./called-name";
+import { normalizeEtcdctlArgs } from "./endpoints/etcdctl-words";
 import { SERVICES, type Service } from "./run-service";
 
 /** The commands for a running cluster, in the order of the help text. */
@@ -31,11 +31,11 @@ export function chooseStart(argv: readonly string[], invokedAs: CalledName = "qu
   if (invokedAs === "etcdctl" || invokedAs === "etcdutl") return { kind: "etcd-tool", name: invokedAs };
   if (invokedAs === "etcd" && argv.some((arg) => /^--?version(?:=true)?$/.test(arg)))
     return { kind: "etcd-version" };
-  const args = quorateWords(argv, invokedAs);
+  const args = toQuorateArgs(argv, invokedAs);
   const [first, ...flags] = args[0] === "help" ? [...args.slice(1), "--help"] : args;
   const service = SERVICES.find((candidate) => candidate === first);
   if (service !== undefined) return { kind: "service", service, flags };
-  const [name, ...commandArgs] = etcdctlWords(args);
+  const [name, ...commandArgs] = normalizeEtcdctlArgs(args);
   const [next = "run"] = commandArgs;
   if (
     name === "member" &&

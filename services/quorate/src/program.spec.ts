@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { etcdctlWords } from "./endpoints/etcdctl-words";
+import { normalizeEtcdctlArgs } from "./endpoints/etcdctl-words";
 import { quorateProgram } from "./program";
 
 // Jest can't load this ES module, which only adds the command `completion`.
@@ -14,6 +14,6 @@ describe("quorate", () => {
     );
     expect(commands).toContainEqual(["member", "list"]);
     for (const words of commands)
-      expect(etcdctlWords(["--endpoints", "h:1", ...words])).toEqual([...words, "--endpoints", "h:1"]);
+      expect(normalizeEtcdctlArgs(["--endpoints", "h:1", ...words])).toEqual([...words, "--endpoints", "h:1"]);
   });
 });

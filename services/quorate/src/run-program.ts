@@ -1,16 +1,16 @@
 import { printable, asError, isDiskFull } from "@quorate/base";
 import { QuorateError, ClaimLostError } from "@quorate/client";
 import type { Command } from "commander";
-import { calledName, nameProcess, quorateWords } from "./called-name";
+import { calledName, nameProcess, toQuorateArgs } from "./called-name";
 import { CommandError, RelayedError } from "./terminal/command-error";
-import { etcdctlWords } from "./endpoints/etcdctl-words";
+import { normalizeEtcdctlArgs } from "./endpoints/etcdctl-words";
 import type { ConnectionFlags } from "./connection/cluster-address";
 import { adviceOn, needsLook } from "./connection/error-advice";
 import { diagnoseTimeout } from "./connection/no-answer";
 import { explained, systemReason } from "@quorate/options";
 import { QUORATE_BUILD } from "@quorate/telemetry";
 import { exitCodeOf } from "./terminal/interruption";
-import { givenWords } from "./terminal/word-bytes";
+import { originalArgs } from "./terminal/word-bytes";
 
 const LINGER_MS = 500;
 
@@ -30,7 +30,7 @@ interface Conventions {
 }
 
 const QUORATE_CONVENTIONS: Conventions = {
-  arrange: (args) => etcdctlWords(quorateWords(args, calledName())),
+  arrange: (args) => normalizeEtcdctlArgs(toQuorateArgs(args, calledName())),
   exitCodeAfter: (error) => (error instanceof CommandError ? error.exitCode : 1),
   namesStatus: true,
   // `--version` stays the bare version, which scripts compare.
@@ -53,7 +53,7 @@ function exitIfDone(): void {
 }
 
 async function parseAndRun(makeProgram: ProgramMaker, { arrange: normalizeArgs, versionText }: Conventions): Promise<void> {
-  const args = normalizeArgs(givenWords());
+  const args = normalizeArgs(originalArgs());
   // Overwrite the process title if it may show a password, because other users of the machine can see the arguments of every process.
   if (args.some(mayHoldPassword)) {
     process.title = `${calledName()} ${args[0] ?? ""}`;

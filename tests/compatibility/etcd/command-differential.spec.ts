@@ -1,9 +1,9 @@
 import { spawnSync } from "node:child_process";
 import { Readable } from "node:stream";
 import { seededPrng } from "@quorate/base";
-import { etcdctlWords } from "../../../services/quorate/src/endpoints/etcdctl-words";
+import { normalizeEtcdctlArgs } from "../../../services/quorate/src/endpoints/etcdctl-words";
 import { kvCommands } from "../../../services/quorate/src/etcdctl-commands";
-import { wordOf } from "../../../services/quorate/src/terminal/word-bytes";
+import { bytesToArg } from "../../../services/quorate/src/terminal/word-bytes";
 import { EtcdClient } from "../../harness/etcd-client";
 import { EtcdServer } from "../../harness/etcd-server";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
@@ -31,10 +31,10 @@ function printedBy(program: readonly string[], { args, input }: GeneratedCommand
 
 /** Runs a command of `quorate` under etcdctl's name in this process, because starting it costs ten times as much. */
 async function printedHere(address: string, { args, input }: GeneratedCommand): Promise<string> {
-  const words = etcdctlWords([
+  const words = normalizeEtcdctlArgs([
     "--endpoints",
     address,
-    ...args.map((word) => wordOf(Buffer.from(word, "latin1"))),
+    ...args.map((word) => bytesToArg(Buffer.from(word, "latin1"))),
   ]);
   const command = kvCommands("etcdctl")
     .find((one) => one.name() === words[0])!

@@ -165,7 +165,7 @@ export class ApplicationConnection {
       this.#toBroker.pass(text);
       return 0;
     }
-    const { words: args, payloadBytes: bytes } = command;
+    const { args, payloadBytes: bytes } = command;
     // The broker refuses a message that is too large as soon as it has read the line.
     if (bytes === undefined || bytes > Math.max(this.options.payloadBytesMax, REQUEST_BYTES_MAX))
       this.#forwardToBroker(command);
@@ -196,7 +196,7 @@ export class ApplicationConnection {
     client.destroy();
   }
 
-  #forwardToBroker({ verb, words: args, reply }: Command): void {
+  #forwardToBroker({ verb, args, reply }: Command): void {
     // The line is rebuilt from the parsed command, so the broker can't parse it differently.
     this.#toBroker.pass([verb, ...args].join(" ") + LINE_END);
     const [first = ""] = args;
@@ -226,7 +226,7 @@ export class ApplicationConnection {
   }
 
   /** Returns the id of the one subscription that gets the response to this request, or `undefined` if there isn't exactly one. */
-  #findResponseSid({ words: [subject = ""], reply }: Command): string | undefined {
+  #findResponseSid({ args: [subject = ""], reply }: Command): string | undefined {
     if (reply === undefined || !ASCII_SUBJECT.test(subject) || !ASCII_SUBJECT.test(reply)) return undefined;
     return this.#findInboxSid(reply);
   }
@@ -238,7 +238,7 @@ export class ApplicationConnection {
 
   /** Pauses the client's input until the broker has caught up. A request must not overtake an earlier one, or a subscription for its event or its response. So it waits until the broker has read those, and then until the gateway has read what the broker has for it. */
   #awaitBroker(): void {
-    this.#forwardToBroker({ verb: "PING", words: [], headerBytes: 0 });
+    this.#forwardToBroker({ verb: "PING", args: [], headerBytes: 0 });
     this.#toBroker.hold();
   }
 
@@ -275,7 +275,7 @@ export class ApplicationConnection {
     this.#uploadKeepaliveAt = undefined;
     this.#message = undefined;
     if (payload === undefined) return;
-    this.usesQuorum ||= needsQuorum(command.words[0]!, payload.subarray(command.headerBytes, -LINE_END.length));
+    this.usesQuorum ||= needsQuorum(command.args[0]!, payload.subarray(command.headerBytes, -LINE_END.length));
     if (sid !== undefined && this.#inboxes.has(sid) && this.#callGateway(command, sid, payload))
       return this.#afterBypassedRequest();
     this.#forwardToBroker(command);
@@ -284,7 +284,7 @@ export class ApplicationConnection {
 
   /** @returns False if the gateway has stopped meanwhile, or if the message is malformed. The broker then tells the client. */
   #callGateway(command: Command, sid: string, bytes: Buffer): boolean {
-    const { words: args, reply = "", headerBytes } = command;
+    const { args, reply = "", headerBytes } = command;
     const end = bytes.length - LINE_END.length;
     if (bytes.toString("latin1", end) !== LINE_END || headerBytes > end) return false;
     const message = {

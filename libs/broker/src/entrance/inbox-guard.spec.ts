@@ -3,7 +3,7 @@ import { guardedCommand } from "./inbox-guard";
 /** Returns the words that the broker gets. */
 function passed(line: string, sharesInboxes = false): string | undefined {
   const command = guardedCommand(line, { sharesInboxes });
-  return command && [command.verb, ...command.words].join(" ");
+  return command && [command.verb, ...command.args].join(" ");
 }
 
 describe("guardedCommand", () => {

@@ -12,7 +12,7 @@ export interface InboxGuardOptions {
 /** A parsed line of the NATS protocol that a client has sent. */
 export interface Command {
   readonly verb: string;
-  readonly words: readonly string[];
+  readonly args: readonly string[];
   readonly reply?: string | undefined;
   /** The size of the message that follows, with its headers. The broker closes the connection unless CR LF comes after it. */
   readonly payloadBytes?: number;
@@ -40,10 +40,10 @@ const SIZE = /^\d{1,9}$/;
 export function guardedCommand(line: string, options: InboxGuardOptions): Command | undefined {
   const command = commandOf(line);
   if (command === undefined) return undefined;
-  const { verb, words: args, reply } = command;
+  const { verb, args, reply } = command;
   const isForbidden =
     verb === "SUB" ? matchesForeignSubjects(args[0]!, options) : reply !== undefined && isForeignReply(reply, options);
-  return isForbidden ? { ...command, words: args.with(0, `${REFUSED_PREFIX}.${args[0]}`) } : command;
+  return isForbidden ? { ...command, args: args.with(0, `${REFUSED_PREFIX}.${args[0]}`) } : command;
 }
 
 /** Parses a client's line like {@link parseGuardedCommand}, but forbids nothing. */
@@ -52,12 +52,12 @@ export function commandOf(line: string): Command | undefined {
   const verb = first.toUpperCase();
   const [min, max] = ARGUMENT_COUNTS.get(verb) ?? [];
   if (min === undefined || max === undefined || args.length < min || args.length > max) return undefined;
-  if (verb !== "PUB" && verb !== "HPUB") return { verb, words: args, headerBytes: 0 };
+  if (verb !== "PUB" && verb !== "HPUB") return { verb, args, headerBytes: 0 };
   const headerBytes = verb === "HPUB" ? args.at(-2)! : "0";
   const bytes = args.at(-1)!;
   if (!SIZE.test(headerBytes) || !SIZE.test(bytes)) return undefined;
   const reply = args.length === max ? args[1] : undefined;
-  return { verb, words: args, reply, payloadBytes: Number(bytes), headerBytes: Number(headerBytes) };
+  return { verb, args, reply, payloadBytes: Number(bytes), headerBytes: Number(headerBytes) };
 }
 
 /** True if a subscription has a wildcard where an inbox has its name. A wildcard may not stand for a cluster or its services either, because the broker's deny lists miss such patterns. */

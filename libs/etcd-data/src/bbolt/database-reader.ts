@@ -2,7 +2,7 @@ import { compareBytes, equalBytes } from "@quorate/base";
 import { CorruptDatabaseError } from "../file/errors";
 import { readMeta, type Meta } from "./meta-page";
 import { Page } from "./page";
-import { BUCKET_FLAG, BUCKET_HEADER_BYTES, PAGE_HEADER_BYTES, readWord, viewOf } from "./page-layout";
+import { BUCKET_FLAG, BUCKET_HEADER_BYTES, PAGE_HEADER_BYTES, readUint64LE, viewOf } from "./page-layout";
 import type { ReadAt } from "../file/read-at";
 
 export interface DatabaseReaderOptions {
@@ -178,7 +178,7 @@ function findChildIndex(branch: Page, key: Uint8Array): number {
 }
 
 function openBucket(pages: PageReader, value: Uint8Array): BucketReader {
-  const root = value.length < BUCKET_HEADER_BYTES ? undefined : readWord(viewOf(value), 0);
+  const root = value.length < BUCKET_HEADER_BYTES ? undefined : readUint64LE(viewOf(value), 0);
   if (root === undefined) throw new CorruptDatabaseError("a bucket", "its root page number is invalid");
   if (root !== 0) return new BucketReader({ pages, root });
   return new BucketReader({
@@ -215,7 +215,7 @@ class PageReader {
     const firstPage = readAt(offset, meta.pageBytes);
     if (firstPage.length < PAGE_HEADER_BYTES) throw new CorruptDatabaseError(location, "the file ends before it");
     const header = viewOf(firstPage);
-    if (readWord(header, 0) !== id)
+    if (readUint64LE(header, 0) !== id)
       throw new CorruptDatabaseError(location, "it contains the number of another page");
     const totalBytes = (1 + header.getUint32(12, true)) * meta.pageBytes;
     if (totalBytes > this.options.largestPageBytes || offset + totalBytes > meta.highWater * meta.pageBytes)

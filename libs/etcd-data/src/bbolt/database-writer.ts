@@ -6,7 +6,7 @@ import {
   PAGE_HEADER_BYTES,
   PageFlag,
   viewOf,
-  writeWord,
+  writeUint64LE,
 } from "./page-layout";
 import { TreeWriter } from "./tree-writer";
 
@@ -89,7 +89,7 @@ export class DatabaseWriter {
 
   #append(page: Uint8Array): number {
     const id = this.#nextPage;
-    writeWord(viewOf(page), 0, id);
+    writeUint64LE(viewOf(page), 0, id);
     this.#nextPage += page.length / this.#pageBytes;
     this.dependencies.write(id * this.#pageBytes, page);
     return id;
@@ -107,6 +107,6 @@ function bucketValue(root: number | undefined): Uint8Array {
   const value = new Uint8Array(BUCKET_HEADER_BYTES + (root === undefined ? PAGE_HEADER_BYTES : 0));
   const view = viewOf(value);
   if (root === undefined) view.setUint16(BUCKET_HEADER_BYTES + 8, PageFlag.LEAF, true);
-  else writeWord(view, 0, root);
+  else writeUint64LE(view, 0, root);
   return value;
 }

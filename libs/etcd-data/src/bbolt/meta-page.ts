@@ -7,10 +7,10 @@ import {
   PAGE_BYTES_MIN,
   PAGE_HEADER_BYTES,
   PageFlag,
-  readWord,
+  readUint64LE,
   VERSION,
   viewOf,
-  writeWord,
+  writeUint64LE,
 } from "./page-layout";
 import type { ReadAt } from "../file/read-at";
 
@@ -29,17 +29,17 @@ const CHECKSUM_OFFSET = META_BYTES - 8;
 export function metaPage(page: number, meta: Meta): Uint8Array {
   const bytes = new Uint8Array(meta.pageBytes);
   const header = viewOf(bytes);
-  writeWord(header, 0, page);
+  writeUint64LE(header, 0, page);
   header.setUint16(8, PageFlag.META, true);
   const body = bytes.subarray(PAGE_HEADER_BYTES, PAGE_HEADER_BYTES + META_BYTES);
   const view = viewOf(body);
   view.setUint32(0, MAGIC, true);
   view.setUint32(4, VERSION, true);
   view.setUint32(8, meta.pageBytes, true);
-  writeWord(view, 16, meta.root);
-  writeWord(view, 32, meta.freelist);
-  writeWord(view, 40, meta.highWater);
-  writeWord(view, 48, meta.transaction);
+  writeUint64LE(view, 16, meta.root);
+  writeUint64LE(view, 32, meta.freelist);
+  writeUint64LE(view, 40, meta.highWater);
+  writeUint64LE(view, 48, meta.transaction);
   view.setBigUint64(CHECKSUM_OFFSET, fnv64a(body.subarray(0, CHECKSUM_OFFSET)), true);
   return bytes;
 }
@@ -82,9 +82,9 @@ function tryReadMeta(readAt: ReadAt, offset: number): Meta | undefined {
   if (view.getBigUint64(CHECKSUM_OFFSET, true) !== fnv64a(bytes.subarray(0, CHECKSUM_OFFSET))) return undefined;
   const pageBytes = view.getUint32(8, true);
   const isPageSize = pageBytes >= PAGE_BYTES_MIN && pageBytes <= PAGE_BYTES_MAX && isPowerOfTwo(pageBytes);
-  const root = readWord(view, 16);
-  const highWater = readWord(view, 40);
-  const transaction = readWord(view, 48);
+  const root = readUint64LE(view, 16);
+  const highWater = readUint64LE(view, 40);
+  const transaction = readUint64LE(view, 48);
   if (!isPageSize || root === undefined || highWater === undefined || transaction === undefined)
     return undefined;
   // 2^64-1 means that the file has no freelist.
@@ -93,7 +93,7 @@ function tryReadMeta(readAt: ReadAt, offset: number): Meta | undefined {
     root,
     highWater,
     transaction,
-    freelist: readWord(view, 32) ?? Number.POSITIVE_INFINITY,
+    freelist: readUint64LE(view, 32) ?? Number.POSITIVE_INFINITY,
   };
 }
 

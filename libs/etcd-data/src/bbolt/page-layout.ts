@@ -28,12 +28,12 @@ export const PAGE_BYTES_MIN = 1024;
 export const PAGE_BYTES_MAX = 65_536;
 
 /** Reads a 64-bit number such as a page id. Returns `undefined` if it is above 2^53-1. */
-export function readWord(view: DataView, offset: number): number | undefined {
+export function readUint64LE(view: DataView, offset: number): number | undefined {
   const value = view.getUint32(offset + 4, true) * 0x1_0000_0000 + view.getUint32(offset, true);
   return Number.isSafeInteger(value) ? value : undefined;
 }
 
-export function writeWord(view: DataView, offset: number, value: number): void {
+export function writeUint64LE(view: DataView, offset: number, value: number): void {
   view.setUint32(offset, value >>> 0, true);
   view.setUint32(offset + 4, Math.floor(value / 0x1_0000_0000), true);
 }

@@ -1,5 +1,5 @@
 import { CorruptDatabaseError } from "../file/errors";
-import { ELEMENT_BYTES, PAGE_HEADER_BYTES, PageFlag, readWord, viewOf } from "./page-layout";
+import { ELEMENT_BYTES, PAGE_HEADER_BYTES, PageFlag, readUint64LE, viewOf } from "./page-layout";
 
 /** An element of a leaf page: a row or a bucket. Key and value are views into the page. */
 export interface LeafElement {
@@ -53,7 +53,7 @@ export class Page {
     const offset = PAGE_HEADER_BYTES + index * ELEMENT_BYTES;
     const keyOffset = offset + this.#view.getUint32(offset, true);
     const end = keyOffset + this.#view.getUint32(offset + 4, true);
-    const child = readWord(this.#view, offset + 8);
+    const child = readUint64LE(this.#view, offset + 8);
     if (end > this.bytes.length || child === undefined)
       throw this.#corruptionError(`its element ${index} ends after the page, or has no child`);
     return { key: this.bytes.subarray(keyOffset, end), child };

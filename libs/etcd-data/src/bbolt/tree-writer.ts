@@ -1,5 +1,5 @@
 import { compareBytes, copyOf, EMPTY_BYTES, invariant } from "@quorate/base";
-import { ELEMENT_BYTES, PAGE_HEADER_BYTES, PageFlag, viewOf, writeWord } from "./page-layout";
+import { ELEMENT_BYTES, PAGE_HEADER_BYTES, PageFlag, viewOf, writeUint64LE } from "./page-layout";
 
 /** Receives the pages and numbers them in order. */
 export interface PageSink {
@@ -122,7 +122,7 @@ function encodePage(elements: readonly Element[], isLeaf: boolean, pageBytes: nu
     } else {
       view.setUint32(elementOffset, dataOffset - elementOffset, true);
       view.setUint32(elementOffset + 4, key.length, true);
-      writeWord(view, elementOffset + 8, child);
+      writeUint64LE(view, elementOffset + 8, child);
     }
     page.set(key, dataOffset);
     page.set(value, dataOffset + key.length);

@@ -7,7 +7,7 @@ import { readVersion, type Version } from "../gateway/keys";
 import { keyHistory, VERSIONS_MAX, type KeyHistory } from "../gateway/watches";
 import { polled, useLive } from "../loading";
 import { adjustTo, goTo, useRoute } from "../place";
-import { shellWord } from "../values/commands";
+import { quoteKeyForShell } from "../values/commands";
 import { comparisonLines } from "../values/comparison-lines";
 import { linkTo, toggled } from "../values/place-text";
 import { Command } from "./command";
@@ -33,7 +33,7 @@ export function KeyDetails({
   const { whole: wantsFullHistory = false, revision } = route;
   const [showSecrets, setShowSecrets] = useState(false);
   const live = useLive(keyHistory(name, wantsFullHistory), [name, wantsFullHistory]);
-  const quotedKey = shellWord(name);
+  const quotedKey = quoteKeyForShell(name);
   const versions = live.value?.versions ?? [];
   const newest = versions.find(({ value }) => value !== undefined)?.value;
   const isSecret = useMemo(

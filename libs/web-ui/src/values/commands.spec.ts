@@ -1,4 +1,4 @@
-import { commandParts, shellWord } from "./commands";
+import { commandParts, quoteKeyForShell } from "./commands";
 
 it.each([
   ["Start it.", ["Start it."]],
@@ -13,4 +13,4 @@ it.each([
   ["it's $(x) 5%25", "'it'\\''s $(x) 5%'"],
   ["a%00", undefined],
   ["--prefix", undefined],
-])("quotes the key %j for a shell", (key, word) => expect(shellWord(key)).toBe(word));
+])("quotes the key %j for a shell", (key, word) => expect(quoteKeyForShell(key)).toBe(word));

@@ -7,7 +7,7 @@ export function commandParts(advice: string): string[] {
 }
 
 /** Quotes a key as one shell argument. Returns `undefined` if it has bytes that can't be typed. */
-export function shellWord(key: string): string | undefined {
+export function quoteKeyForShell(key: string): string | undefined {
   if (key.replaceAll("%25", "").includes("%") || key.startsWith("-")) return undefined;
   const typed = key.replaceAll("%25", "%");
   return /^[\w/.:-]+$/.test(typed) ? typed : `'${typed.replaceAll("'", "'\\''")}'`;

@@ -21,7 +21,7 @@ import { useRevisionTimes } from "../parts/revision-times";
 import { WrittenAt } from "../parts/times";
 import { Differences } from "../parts/value";
 import { adjustTo, goTo, useRoute } from "../place";
-import { shellWord } from "../values/commands";
+import { quoteKeyForShell } from "../values/commands";
 import { comparisonLines } from "../values/comparison-lines";
 import { prefixRange } from "../values/key-ranges";
 import { chosenOf, linkTo } from "../values/place-text";
@@ -89,7 +89,7 @@ export function KubernetesView(): VNode {
 function equivalentCommand(namespace: string, prefix: string, since: string, showNoise: boolean): string {
   return [
     "quorate changes",
-    ...(prefix === REGISTRY_PREFIX ? [] : [shellWord(prefix) ?? "PREFIX"]),
+    ...(prefix === REGISTRY_PREFIX ? [] : [quoteKeyForShell(prefix) ?? "PREFIX"]),
     `--kubernetes-namespace ${namespace}`,
     ...(since === "all" ? [] : [`--since ${since}`]),
     ...(showNoise ? ["--show-noise"] : []),

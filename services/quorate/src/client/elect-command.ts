@@ -2,7 +2,7 @@ import { messageOf } from "@quorate/base";
 import { type QuorateClient, Election } from "@quorate/client";
 import type { Command } from "commander";
 import { CommandError, usageError } from "../terminal/command-error";
-import { wordBytes } from "../terminal/word-bytes";
+import { argToBytes } from "../terminal/word-bytes";
 import { clusterCommand, type OutputFlags } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { requireReachable } from "../connection/retries";
@@ -20,8 +20,8 @@ interface ElectFlags extends OutputFlags {
 export function electCommand(): Command {
   return clusterCommand("elect")
     .description("campaign until elected and lead until Ctrl-C, or print each leader")
-    .argument("<election>", "", wordBytes)
-    .argument("[value]", "the value that observers see while this process leads", wordBytes)
+    .argument("<election>", "", argToBytes)
+    .argument("[value]", "the value that observers see while this process leads", argToBytes)
     .option("-l, --listen", "only print each leader")
     .option("--ttl <seconds>", "time until another leader is elected if this process crashes", "10")
     .action(async (name: Uint8Array, value: Uint8Array | undefined, flags: ElectFlags) => {

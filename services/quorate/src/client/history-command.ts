@@ -1,7 +1,7 @@
 import type { KeyHistory } from "@quorate/client";
 import type { Command } from "commander";
 import { usageError } from "../terminal/command-error";
-import { wordBytes } from "../terminal/word-bytes";
+import { argToBytes } from "../terminal/word-bytes";
 import { type OutputFlags, clusterCommand } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { differenceOptions, differencesJson, type DifferenceFlags } from "../output/differences";
@@ -31,7 +31,7 @@ export function historyCommand(): Command {
     .description(
       "print the versions of a key that are still kept, newest first, with their times and differences",
     )
-    .argument("<key>", "", wordBytes)
+    .argument("<key>", "", argToBytes)
     .option("--limit <count>", "largest number of versions (1000)")
     .option("--full", "print each whole value, in place of the differences; a Kubernetes object as YAML")
     .action(async (key: Uint8Array, flags: HistoryFlags) => {

@@ -1,6 +1,6 @@
 import { Option, type Command } from "commander";
 import { usageError } from "../terminal/command-error";
-import { wordBytes } from "../terminal/word-bytes";
+import { argToBytes } from "../terminal/word-bytes";
 import {
   clusterCommand,
   consistencyOption,
@@ -44,8 +44,8 @@ const EXIT_CONDITIONS_FAILED = 3;
 export function putCommand(dialect: Dialect): Command {
   return hexOption(clusterCommand("put"))
     .description("write a key; without a value, read it from standard input")
-    .argument("<key>", "", wordBytes)
-    .argument("[value]", "", wordBytes)
+    .argument("<key>", "", argToBytes)
+    .argument("[value]", "", argToBytes)
     .option(
       "--lease <hex>",
       `attach the key to this lease; 0: to none${dialect === "quorate" ? " (default: it keeps its lease)" : ""}`,
@@ -109,8 +109,8 @@ export function getCommand(dialect: Dialect): Command {
 
 export function delCommand(dialect: Dialect): Command {
   const command = hexOption(clusterCommand("del"))
-    .argument(dialect === "quorate" ? "[key]" : "<key>", "", wordBytes)
-    .argument("[range-end]", "", wordBytes);
+    .argument(dialect === "quorate" ? "[key]" : "<key>", "", argToBytes)
+    .argument("[range-end]", "", argToBytes);
   keyOptions(command).option("--range", "all keys from <key> up to, but without, <range-end>");
   if (dialect === "quorate") command.addOption(exactOption()).option("--all", "every key of the store");
   return command

@@ -3,7 +3,7 @@ import { messageOf } from "@quorate/base";
 import { exactly, type HeldLock, type QuorateClient, type RangeResult } from "@quorate/client";
 import type { Command } from "commander";
 import { CommandError, usageError } from "../terminal/command-error";
-import { wordBytes } from "../terminal/word-bytes";
+import { argToBytes } from "../terminal/word-bytes";
 import { clusterCommand, type OutputFlags } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import type { Dialect } from "./dialect";
@@ -22,7 +22,7 @@ interface LockFlags extends OutputFlags {
 export function lockCommand(dialect: Dialect): Command {
   return clusterCommand("lock")
     .description("wait for a lock, then run a command, or hold the lock until Ctrl-C")
-    .argument("<name>", "", wordBytes)
+    .argument("<name>", "", argToBytes)
     .argument("[command...]", "command after --, whose exit code is returned")
     .option("--ttl <seconds>", "time until the lock is released if this process crashes", "10")
     .action(async (name: Uint8Array, command: readonly string[], flags: LockFlags) => {

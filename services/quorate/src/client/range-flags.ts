@@ -10,9 +10,9 @@ import {
   type SortTarget,
 } from "@quorate/client";
 import { ToolExit, usageError } from "../terminal/command-error";
-import { shellWord } from "../terminal/command-name";
+import { shellQuote } from "../terminal/command-name";
 import { wholeNumber } from "../terminal/whole-number";
-import { wordOf } from "../terminal/word-bytes";
+import { bytesToArg } from "../terminal/word-bytes";
 import type { Dialect } from "./dialect";
 
 export interface KeyFlags {
@@ -82,14 +82,14 @@ export function keyRange(key: Bytes, flags: KeyFlags, end?: Bytes): KeyRange {
  * @throws {CommandError} The range is one key that looks like a prefix or a pattern, and `--exact` doesn't confirm it.
  */
 export function refusePrefixAsKey({ start, end }: KeyRange, { exact }: KeyFlags): void {
-  const key = wordOf(Buffer.from(start));
+  const key = bytesToArg(Buffer.from(start));
   if (end !== undefined || exact === true || !/[/*>]$/.test(key)) return;
   const likelyPrefix = key.replace(/[*>]$/, "");
   const advice =
     likelyPrefix === ""
       ? "There are no wildcards."
-      : `For all keys that begin with it, write --prefix ${shellWord(likelyPrefix)}.`;
-  throw usageError(`${shellWord(key)} means one key. ${advice} For this one key, add --exact.`);
+      : `For all keys that begin with it, write --prefix ${shellQuote(likelyPrefix)}.`;
+  throw usageError(`${shellQuote(key)} means one key. ${advice} For this one key, add --exact.`);
 }
 
 /**

@@ -1,6 +1,6 @@
 import { FileTooLargeError, readSmallLines, readSmallStream } from "@quorate/files";
 import { usageError } from "../terminal/command-error";
-import { wordOf } from "../terminal/word-bytes";
+import { bytesToArg } from "../terminal/word-bytes";
 import { transactionText } from "./txn-text";
 import { trimmed } from "./txn-words";
 
@@ -62,7 +62,7 @@ export async function readTransaction(isInteractive: boolean): Promise<string> {
  */
 export async function* inputLines(bytesMax: number = TEXT_BYTES_MAX): AsyncGenerator<string> {
   try {
-    for await (const line of readSmallLines(process.stdin, bytesMax)) yield wordOf(line);
+    for await (const line of readSmallLines(process.stdin, bytesMax)) yield bytesToArg(line);
   } catch (error) {
     refuseInput(error);
   }

@@ -9,7 +9,7 @@ import {
 } from "@quorate/client";
 import { CommandError, ToolExit, usageError } from "../terminal/command-error";
 import { goBoolean } from "@quorate/member";
-import { wordBytes, wordOf } from "../terminal/word-bytes";
+import { argToBytes, bytesToArg } from "../terminal/word-bytes";
 import { leaseIdOf } from "../connection/cluster-command";
 import type { Dialect } from "./dialect";
 import type { KeepsLease } from "./kept-leases";
@@ -23,7 +23,7 @@ import {
   type DeleteFlags,
   type GetFlags,
 } from "./range-flags";
-import { trimmed, unquoted, words } from "./txn-words";
+import { trimmed, unquoted, splitLine } from "./txn-words";
 import { wholeNumber } from "../terminal/whole-number";
 
 export interface TransactionRules {
@@ -37,7 +37,7 @@ export interface TransactionRules {
 /** Decodes a file as editors save it. Unless it is UTF-16, its bytes are kept, and so is a CR in a file whose lines end with LF. */
 export function transactionText(bytes: Buffer): string {
   if (textEncodingOf(bytes) !== "utf-8") return editedText(bytes);
-  const text = wordOf(bytes);
+  const text = bytesToArg(bytes);
   return text.includes("\n") ? text : text.replaceAll("\r", "\n");
 }
 
@@ -80,7 +80,7 @@ export function parseTransaction(
     then: parseLines(then, (line) => parseOperation(line, rules)),
     otherwise: parseLines(otherwise, (line) => parseOperation(line, rules)),
   };
-  const write = then.length === 0 ? otherwise.find((line) => words(line)[0] !== "get") : undefined;
+  const write = then.length === 0 ? otherwise.find((line) => splitLine(line)[0] !== "get") : undefined;
   if (write !== undefined && rules.dialect === "quorate" && rules.elseOnly !== true)
     throw usageError(
       `txn: "${write}" follows two empty lines, so it would run only if a condition fails. Remove one of them, or add --else-only.`,
@@ -108,7 +108,7 @@ function parseCondition(line: string): Condition {
   const [, target, quotedKey = "", sign, quotedValue = ""] = CONDITION.exec(line) ?? [];
   if (target === undefined)
     throw usageError('This is not a condition like mod("key") = "0", with =, !=, < or >.');
-  const key = wordBytes(operand(quotedKey));
+  const key = argToBytes(operand(quotedKey));
   const operator = sign as CompareOperator;
   const value = operand(quotedValue);
   switch (target.toLowerCase()) {
@@ -123,7 +123,7 @@ function parseCondition(line: string): Condition {
       return compare.modRevision(key, operator, wholeNumber("The value", value, { min: -Infinity }));
     case "val":
     case "value":
-      return compare.value(key, operator, wordBytes(value));
+      return compare.value(key, operator, argToBytes(value));
     case "lease":
       return compare.lease(key, operator, leaseIdOf("The value", value));
     default:
@@ -164,12 +164,12 @@ const QUORATE_ONLY_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
 ]);
 
 function parseOperation(line: string, { dialect, keepsLease }: TransactionRules): Operation {
-  const [verb = "", ...args] = words(line);
+  const [verb = "", ...args] = splitLine(line);
   const etcdctlFlags = OPERATION_FLAGS.get(verb);
   if (etcdctlFlags === undefined) throw usageError("It does not begin with put, get or del.");
   const allowed = [...etcdctlFlags, ...((dialect === "quorate" && QUORATE_ONLY_FLAGS.get(verb)) || [])];
   const { flags, positional, dashed: flagLikeArg } = splitArgs(args, allowed);
-  const [key, second, ...surplus] = positional.map(wordBytes);
+  const [key, second, ...surplus] = positional.map(argToBytes);
   if (surplus.length > 0) throw usageError("It has too many words. Put text with spaces in quotes.");
   // A misspelt flag must not become the start of a range.
   if (verb !== "put" && second !== undefined && flagLikeArg !== undefined)

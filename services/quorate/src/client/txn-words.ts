@@ -1,5 +1,5 @@
 import { usageError } from "../terminal/command-error";
-import { wordOfByte } from "../terminal/word-bytes";
+import { byteToArg } from "../terminal/word-bytes";
 
 /** A text in double or single quotes, or else everything up to the next space. */
 const WORD = /"[^"\\]*(?:\\.[^"\\]*)*"|'[^']*'|[^\t\n\f\r ]+/gs;
@@ -32,7 +32,7 @@ export function trimmed(line: string): string {
  *
  * @throws {CommandError} A quote is not closed, or an escape is unknown.
  */
-export function words(line: string): string[] {
+export function splitLine(line: string): string[] {
   return (line.match(WORD) ?? []).map(unquoted);
 }
 
@@ -49,8 +49,8 @@ export function unquoted(arg: string): string {
 }
 
 function decodeEscape(escape: string, ...[hex, octal, short, long]: (string | undefined)[]): string {
-  if (hex !== undefined) return wordOfByte(parseInt(hex, 16));
-  if (octal !== undefined) return wordOfByte(parseInt(octal, 8));
+  if (hex !== undefined) return byteToArg(parseInt(hex, 16));
+  if (octal !== undefined) return byteToArg(parseInt(octal, 8));
   const code = parseInt(short ?? long ?? "", 16);
   const isCharacter = code < 0xd800 || (code > 0xdfff && code <= 0x10ffff);
   const text = isCharacter ? String.fromCodePoint(code) : ESCAPES[escape];

@@ -1,7 +1,7 @@
 import { parseHexId } from "@quorate/base";
 import { Command, Option } from "commander";
 import { usageError } from "../terminal/command-error";
-import { wordBytes } from "../terminal/word-bytes";
+import { argToBytes } from "../terminal/word-bytes";
 import { endpointOptions } from "../endpoints/endpoint-flags";
 import type { ConnectionFlags } from "./cluster-address";
 
@@ -56,12 +56,12 @@ export function exactOption(): Option {
 
 /** Adds the flags that select a range of keys. */
 export function keyOptions(command: Command): Command {
-  return rangeSwitches(command).option("--range-end <key>", "up to, but without, this key", wordBytes);
+  return rangeSwitches(command).option("--range-end <key>", "up to, but without, this key", argToBytes);
 }
 
 /** Adds the arguments `<key>` and `[range-end]`, and the flags that can replace the range end. */
 export function rangeArguments(command: Command, withFlags = rangeSwitches): Command {
-  return withFlags(command.argument("<key>", "", wordBytes).argument("[range-end]", "", wordBytes));
+  return withFlags(command.argument("<key>", "", argToBytes).argument("[range-end]", "", argToBytes));
 }
 
 function rangeSwitches(command: Command): Command {

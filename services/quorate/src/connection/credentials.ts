@@ -2,7 +2,7 @@ import type { Credentials } from "@quorate/client";
 import { CommandError, usageError } from "../terminal/command-error";
 import { withTerminal } from "../terminal/prompt";
 import type { ConnectionFlags } from "./cluster-address";
-import { shellWord } from "../terminal/command-name";
+import { shellQuote } from "../terminal/command-name";
 
 /** The environment variables for the login, in order of precedence. Those of etcdctl apply to every cluster, even one that is reached through a broker. */
 const VARIABLES = {
@@ -47,7 +47,7 @@ async function promptPassword(user: string): Promise<string> {
   const password = await withTerminal((terminal) => terminal.promptSecret("Password: "));
   if (password !== undefined) return password;
   throw new CommandError(
-    `The password of ${user} is missing, and there is no terminal to ask for it. Give --user ${shellWord(user)}:PASSWORD, --password or QUORATE_PASSWORD.`,
+    `The password of ${user} is missing, and there is no terminal to ask for it. Give --user ${shellQuote(user)}:PASSWORD, --password or QUORATE_PASSWORD.`,
     2,
   );
 }

@@ -1,11 +1,11 @@
 import { relative, resolve } from "node:path";
-import { shellWord, commandName } from "../terminal/command-name";
+import { shellQuote, commandName } from "../terminal/command-name";
 import { DATA_DIR_DEFAULT } from "./cluster-file";
 
 /** Returns the command line `quorate ARGS` for the development cluster in `dataDir`, ready to paste. */
 export function commandFor(dataDir: string, args: string, cwd = process.cwd()): string {
   const flag =
-    dataDir === resolve(cwd, DATA_DIR_DEFAULT) ? "" : ` --data-dir ${shellWord(shownPath(dataDir, cwd))}`;
+    dataDir === resolve(cwd, DATA_DIR_DEFAULT) ? "" : ` --data-dir ${shellQuote(shownPath(dataDir, cwd))}`;
   return `${commandName()} ${args}${flag}`;
 }
 

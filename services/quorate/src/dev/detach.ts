@@ -4,7 +4,7 @@ import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { CommandError } from "../terminal/command-error";
 import { tellTerminal, withProgress } from "../terminal/progress-line";
-import { devWords, type DevOptions } from "./dev-options";
+import { toDevFlagNames, type DevOptions } from "./dev-options";
 
 /** The one message from the background supervisor to the command that started it. */
 export interface StartReport {
@@ -35,7 +35,7 @@ export async function runDetached(options: DevOptions): Promise<string> {
     "broker-port": options.brokerPort,
   };
   const flags = Object.entries(flagValues).flatMap(([flag, value]) =>
-    value === undefined ? [] : [devWords(`--${flag}`), `${value}`],
+    value === undefined ? [] : [toDevFlagNames(`--${flag}`), `${value}`],
   );
   if (options.openBroker) flags.push("--open-broker");
   const child = spawn(process.execPath, [process.argv[1] ?? "", "dev", "--supervised", ...flags], {

@@ -176,13 +176,13 @@ function parseNodeFlags(flags: DevFlags): Record<string, string> {
   try {
     parseNodeOptions([...PLACEHOLDER_MEMBER_FLAGS, ...nodeFlags.map(([flag, value]) => `--${flag}=${value}`)], {});
   } catch (error) {
-    throw error instanceof ConfigurationError ? usageError(devWords(error.message).split("\n")) : error;
+    throw error instanceof ConfigurationError ? usageError(toDevFlagNames(error.message).split("\n")) : error;
   }
   return Object.fromEntries(nodeFlags);
 }
 
 /** Replaces the one flag of a raft-node that has another name in `quorate dev`. */
-export function devWords(text: string): string {
+export function toDevFlagNames(text: string): string {
   return text.replace("--snapshot-catchup-entries", "--log-keep-entries");
 }
 

@@ -3,7 +3,7 @@ import { textOf } from "@quorate/base";
 import type { ClusterProcess } from "../connection/cluster-file";
 import { commandFor, shownPath } from "../connection/hints";
 import { table } from "../output/output-format";
-import { shellWord } from "../terminal/command-name";
+import { shellQuote } from "../terminal/command-name";
 
 /** Returns a table of the processes and their addresses. */
 export function processTable(processes: readonly ClusterProcess[]): string {
@@ -40,7 +40,7 @@ export function summary(options: SummaryOptions): string {
     ...(advice === undefined ? [] : [`Note: ${advice.text}. ${advice.remedy}`]),
     ...clientUrls.slice(0, 1).map((url) => `See it in a browser: ${url}`),
     "Try:",
-    `  ${hasEtcdctl ? `etcdctl --endpoints=${shellWord(endpoints)} put greeting hello` : commandFor(dataDir, "put greeting hello")}`,
+    `  ${hasEtcdctl ? `etcdctl --endpoints=${shellQuote(endpoints)} put greeting hello` : commandFor(dataDir, "put greeting hello")}`,
     `  ${commandFor(dataDir, "get greeting")}`,
     `  ${commandFor(dataDir, "dev kill n1")}`,
     detached ? `Stop it with: ${commandFor(dataDir, "dev stop")}` : "Stop it with Ctrl-C.",

@@ -1,4 +1,4 @@
-import { etcdctlWords } from "./etcdctl-words";
+import { normalizeEtcdctlArgs } from "./etcdctl-words";
 
 describe("etcdctlWords", () => {
   it.each([
@@ -24,6 +24,6 @@ describe("etcdctlWords", () => {
     ["--endpoints", "--endpoints"],
     ["", ""],
   ])("makes of '%s' '%s'", (given, expected) => {
-    expect(etcdctlWords(given.split(" ")).join(" ")).toBe(expected);
+    expect(normalizeEtcdctlArgs(given.split(" ")).join(" ")).toBe(expected);
   });
 });

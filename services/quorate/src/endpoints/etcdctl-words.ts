@@ -26,7 +26,7 @@ const SWITCHES: ReadonlySet<string> = new Set([
 const ON_BY_DEFAULT = "--interactive";
 
 /** Normalizes a command line in etcdctl's style to the form that Quorate's parser needs: `--endpoints X member list` becomes `member list --endpoints X`, `--prefix=true` becomes `--prefix`, and `-w=json` becomes `-w json`. */
-export function etcdctlWords(args: readonly string[], switches: ReadonlySet<string> = SWITCHES): string[] {
+export function normalizeEtcdctlArgs(args: readonly string[], switches: ReadonlySet<string> = SWITCHES): string[] {
   const end = args.indexOf("--");
   const normalized = (end < 0 ? args : args.slice(0, end)).reduce<string[]>(
     (before, arg) => appendArg(before, arg, switches),

@@ -1,17 +1,17 @@
 import { Command, CommanderError, Option } from "commander";
 import { keyRange } from "../client/range-flags";
 import { inputLines } from "../client/standard-input";
-import { words } from "../client/txn-words";
+import { splitLine } from "../client/txn-words";
 import { printEvents, type WatchFlags } from "../client/watch-command";
 import { clusterCommand, keyOptions } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { requireReachable } from "../connection/retries";
-import { etcdctlWords } from "../endpoints/etcdctl-words";
+import { normalizeEtcdctlArgs } from "../endpoints/etcdctl-words";
 import { textLine } from "../output/output-format";
 import { hexOption } from "../output/simple-text";
 import { CommandError, ToolExit, usageError } from "../terminal/command-error";
 import { wholeNumber } from "../terminal/whole-number";
-import { wordBytes } from "../terminal/word-bytes";
+import { argToBytes } from "../terminal/word-bytes";
 import { PrintedWatch, responseRenderer, type PrintedWatchRequest } from "./printed-watch";
 
 interface Flags extends WatchFlags {
@@ -67,7 +67,7 @@ function parseWatchRequest(args: readonly string[], argv: readonly string[], fla
   // Without a key before it, `--` protects a key that begins with a dash.
   const keys = keyArgs.length === 0 ? after : keyArgs;
   const command = keyArgs.length === 0 ? [] : after;
-  const [key, end, surplus] = keys.map(wordBytes);
+  const [key, end, surplus] = keys.map(argToBytes);
   if (key === undefined || surplus !== undefined)
     throw usageError("watch takes a key, and perhaps the end of a range. A command stands after --.");
   return {
@@ -89,7 +89,7 @@ function watchThroughBroker(request: PrintedWatchRequest | undefined, flags: Fla
 async function runInteractively(watch: PrintedWatch): Promise<never> {
   for await (const line of inputLines()) {
     try {
-      const [verb, ...args] = etcdctlWords(words(line));
+      const [verb, ...args] = normalizeEtcdctlArgs(splitLine(line));
       if (verb === "progress") watch.progress();
       else if (verb === "watch") void watch.add(parseWatchLine(args));
       else if (verb !== undefined) throw usageError("only watch and progress are supported");

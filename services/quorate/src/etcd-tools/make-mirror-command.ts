@@ -18,7 +18,7 @@ import { printWarning } from "../output/print-warning";
 import { CommandError, usageError } from "../terminal/command-error";
 import { withTerminal } from "../terminal/prompt";
 import { wholeNumber } from "../terminal/whole-number";
-import { wordBytes } from "../terminal/word-bytes";
+import { argToBytes } from "../terminal/word-bytes";
 import type { EtcdctlFlags } from "./etcdctl-flags";
 import { WatchResponses } from "./watch-responses";
 
@@ -45,8 +45,8 @@ export function makeMirrorCommand(): Command {
   return new Command("make-mirror")
     .description("copy keys to another cluster, and then each change; without leases and revisions")
     .argument("<destination>", "client address of the other cluster")
-    .option("--prefix <prefix>", "copy only the keys with this prefix", wordBytes)
-    .option("--dest-prefix <prefix>", "put this in the place of --prefix", wordBytes)
+    .option("--prefix <prefix>", "copy only the keys with this prefix", argToBytes)
+    .option("--dest-prefix <prefix>", "put this in the place of --prefix", argToBytes)
     .addOption(noDestPrefix)
     .option("--rev <revision>", "copy only the changes from this revision on")
     .option("--max-txn-ops <count>", "split a revision with more changes than this", "128")

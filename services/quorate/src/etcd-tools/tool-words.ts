@@ -1,10 +1,10 @@
 import { goBoolean } from "@quorate/member";
 import type { Command, Option } from "commander";
-import { etcdctlWords } from "../endpoints/etcdctl-words";
+import { normalizeEtcdctlArgs } from "../endpoints/etcdctl-words";
 import { leavesOf } from "./etcdctl-flags";
 
 /** Moves the command names to the front, because etcd's tools accept any flag in any position, and expands abbreviated names: `--data-dir D snap restore F` becomes `snapshot restore --data-dir D F`. */
-export function toolWords(argv: readonly string[], program: Command): string[] {
+export function normalizeToolArgs(argv: readonly string[], program: Command): string[] {
   const names: string[] = [];
   const flags: string[] = [];
   let command = program;
@@ -31,7 +31,7 @@ export function toolWords(argv: readonly string[], program: Command): string[] {
   // These switches are on by default, so they take an optional value. The parser would take a following key for that value, so `=true` is added.
   const withValue = flagsOf(command, ({ required, optional }) => optional && !required);
   const hasValue = (position: number): boolean => position >= index && goBoolean(args[position + 1] ?? "") !== undefined;
-  return etcdctlWords(
+  return normalizeEtcdctlArgs(
     args.map((arg, position) =>
       position < end && withValue.has(arg) && !hasValue(position) ? `${arg}=true` : arg,
     ),

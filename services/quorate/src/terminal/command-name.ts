@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { findProgram, searchedDirectories } from "@quorate/programs";
-import { wordBytes } from "./word-bytes";
+import { argToBytes } from "./word-bytes";
 
 export interface CommandEnvironment {
   readonly env: NodeJS.ProcessEnv;
@@ -31,11 +31,11 @@ export function flagOf(name: string): string {
 }
 
 /** Quotes a value as one shell argument, for a command that the user can paste. */
-export function shellWord(value: string): string {
+export function shellQuote(value: string): string {
   if (/^[\w./@:+,=-]+$/.test(value)) return value;
   if (!/[\p{Cc}\p{Cf}\p{Cs}]/u.test(value)) return `'${value.replaceAll("'", String.raw`'\''`)}'`;
   // A terminal doesn't show control characters as they are, so they are escaped in `$'…'` quotes.
-  const escaped = Buffer.from(wordBytes(value))
+  const escaped = Buffer.from(argToBytes(value))
     .toString("latin1")
     .replaceAll(/[^ -&(-[\]-~]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
   return `$'${escaped}'`;

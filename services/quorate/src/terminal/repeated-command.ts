@@ -1,5 +1,5 @@
 import { splitLogin } from "@quorate/base";
-import { commandName, shellWord } from "./command-name";
+import { commandName, shellQuote } from "./command-name";
 
 /** Matches the flags that take URLs, which may contain credentials. */
 const URL_FLAG = /^--(?:nats-url|endpoints)(?:=|$)/;
@@ -26,7 +26,7 @@ export function repeatedCommand(
       kept.push(withoutLogins(arg));
     else if (arg !== "--yes" || !added.includes(arg)) kept.push(arg);
   }
-  return [commandName(), ...[...kept, ...added, ...args.slice(end)].map(shellWord)].join(" ");
+  return [commandName(), ...[...kept, ...added, ...args.slice(end)].map(shellQuote)].join(" ");
 }
 
 /**

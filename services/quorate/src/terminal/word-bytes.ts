@@ -14,21 +14,21 @@ export const CHARACTER =
   /[\x20-\x7e]+|[\xc2-\xdf][\x80-\xbf]|\xe0[\xa0-\xbf][\x80-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]{2}|\xed[\x80-\x9f][\x80-\xbf]|\xf0[\x90-\xbf][\x80-\xbf]{2}|[\xf1-\xf3][\x80-\xbf]{3}|\xf4[\x80-\x8f][\x80-\xbf]{2}|[^]/g;
 
 /** Converts bytes to an argument, from which {@link argToBytes} makes the same bytes again. */
-export function wordOf(bytes: Buffer): string {
+export function bytesToArg(bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString();
   return bytes
     .toString("latin1")
     .replace(CHARACTER, (part) =>
-      part.length === 1 ? wordOfByte(part.charCodeAt(0)) : Buffer.from(part, "latin1").toString(),
+      part.length === 1 ? byteToArg(part.charCodeAt(0)) : Buffer.from(part, "latin1").toString(),
     );
 }
 
-export function wordOfByte(byte: number): string {
+export function byteToArg(byte: number): string {
   return String.fromCharCode(byte < 0x80 ? byte : BYTE_BASE + byte);
 }
 
 /** Converts an argument to the bytes of a key or value. */
-export function wordBytes(arg: string): Uint8Array {
+export function argToBytes(arg: string): Uint8Array {
   const parts = arg
     .split(ESCAPED_BYTE)
     .map((part, index) => (index % 2 === 0 ? Buffer.from(part) : Buffer.of(part.charCodeAt(0) - BYTE_BASE)));
@@ -40,13 +40,13 @@ export function wordBytes(arg: string): Uint8Array {
  *
  * @throws {CommandError} Bytes may have been replaced, and the system doesn't provide the originals.
  */
-export function givenWords(
+export function originalArgs(
   decoded: readonly string[] = process.argv.slice(2),
   commandLineFile = "/proc/self/cmdline",
 ): readonly string[] {
   if (!decoded.some((arg) => arg.includes(REPLACEMENT))) return decoded;
   const originals = readCommandLine(commandLineFile).slice(-decoded.length);
-  if (decoded.every((arg, index) => originals[index]?.toString() === arg)) return originals.map(wordOf);
+  if (decoded.every((arg, index) => originals[index]?.toString() === arg)) return originals.map(bytesToArg);
   throw usageError(
     "An argument is not UTF-8, and its bytes can't be read on this system. Give it on standard input, to put or txn.",
   );

@@ -3,7 +3,7 @@ import { keyText } from "@quorate/inspection";
 import type { AuditQuery } from "@quorate/kv-gateway";
 import { Command, Option } from "commander";
 import { BrokerConnection } from "../backup/broker-connection";
-import { wordBytes } from "../../terminal/word-bytes";
+import { argToBytes } from "../../terminal/word-bytes";
 import { usageError } from "../../terminal/command-error";
 import { brokerOptions, type OutputFlags } from "../../connection/cluster-command";
 import { entryLine } from "./audit-output";
@@ -30,8 +30,8 @@ interface Flags extends Omit<OutputFlags, "key"> {
 export function auditCommand(): Command {
   return brokerOptions(new Command("audit"))
     .description("show who did what to which keys, by the audit logs of all members")
-    .option("--key <key>", "only requests for this key, and the expiry or revocation of its lease", wordBytes)
-    .option("--prefix <key>", "only requests for keys that begin like this", wordBytes)
+    .option("--key <key>", "only requests for this key, and the expiry or revocation of its lease", argToBytes)
+    .option("--prefix <key>", "only requests for keys that begin like this", argToBytes)
     .option("--user <name>", "only requests of this user")
     .option(
       "--operation <name>",

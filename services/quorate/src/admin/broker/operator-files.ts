@@ -2,7 +2,7 @@ import { maxOf } from "@quorate/base";
 import { permissionLists, type PermissionLists, type PlannedLogin } from "@quorate/broker";
 import type { ClusterName } from "@quorate/protocol";
 import { brokerPermissions } from "@quorate/wire";
-import { shellWord } from "../../terminal/command-name";
+import { shellQuote } from "../../terminal/command-name";
 import type { WrittenFile } from "./account-files";
 
 /** The permissions for the JWT of each user, by the user's name. */
@@ -51,7 +51,7 @@ export function nscScript(cluster: ClusterName, account: string, users: JwtUsers
   const calls = Object.entries(users).map(([name, { pub, sub }]) => {
     const lists = { "--allow-pub": pub.allow, "--allow-sub": sub.allow, "--deny-sub": sub.deny };
     const flags = Object.entries(lists).flatMap(([flag, subjects]) =>
-      subjects.map((subject) => `${flag} ${shellWord(csvField(subject))}`),
+      subjects.map((subject) => `${flag} ${shellQuote(csvField(subject))}`),
     );
     return [`user ${name}`, ...flags].join(" \\\n  ");
   });

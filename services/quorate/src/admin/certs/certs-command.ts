@@ -4,7 +4,7 @@ import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { repeatedList } from "../../terminal/repeated-list";
 import { CertificateDirectory, type Owner } from "./certificate-folder";
-import { shellWord } from "../../terminal/command-name";
+import { shellQuote } from "../../terminal/command-name";
 import { wholeNumber } from "../../terminal/whole-number";
 
 interface DirectoryFlags {
@@ -209,9 +209,9 @@ const CLIENT_FILES: readonly (readonly [flag: string, file: string])[] = [
  */
 function optionsText({ kind, name }: Pick<Owner, "kind" | "name">, directory: string): string {
   const isMember = kind === "members";
-  const command = isMember ? `quorate member --name ${shellWord(name)}` : "etcdctl";
+  const command = isMember ? `quorate member --name ${shellQuote(name)}` : "etcdctl";
   const files = isMember ? MEMBER_FILES : CLIENT_FILES;
-  const options = files.map(([flag, file]) => `${flag} ${shellWord(join(resolve(directory), file))}`);
+  const options = files.map(([flag, file]) => `${flag} ${shellQuote(join(resolve(directory), file))}`);
   // Without this flag, the common name of a client certificate isn't used as the user name.
   if (isMember) options.push("--client-cert-auth");
   return `${[command, ...options].join(" \\\n  ")}\n`;

@@ -10,7 +10,7 @@ import { inParts, textLines, wantsJson } from "../../output/output-format";
 import { printParts } from "../../output/print-parts";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { ProgressBar } from "../../terminal/progress-line";
-import { wordBytes } from "../../terminal/word-bytes";
+import { argToBytes } from "../../terminal/word-bytes";
 import type { BackupChoice } from "../restore/restore-flags";
 import { momentOf } from "../past/as-of";
 import { backupsOf } from "../past/find-backups";
@@ -47,7 +47,7 @@ export function changesCommand(): Command {
       .argument(
         "[key]",
         "(all keys); with a flag for Kubernetes, the API server's prefix (/registry)",
-        wordBytes,
+        argToBytes,
       )
       .addOption(exactOption())
       .option("--kubernetes-namespace <name>", "the objects of this namespace")

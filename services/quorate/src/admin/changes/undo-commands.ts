@@ -1,7 +1,7 @@
 /** Builds the `quorate undelete` commands that undo the shown changes. */
 import type { Command } from "commander";
 import { repeatedCommand } from "../../terminal/repeated-command";
-import { wordOf } from "../../terminal/word-bytes";
+import { bytesToArg } from "../../terminal/word-bytes";
 import { SINGLE_KEYS_MAX, type ChangeReport, type UndoableKey } from "./change-report";
 import type { ChangeSelection, SelectionFlags } from "./change-selection";
 
@@ -38,7 +38,7 @@ export function undoAdvice(
   ): string => {
     const asOf = asOfBefore(change);
     const otherFlags = [...(asOf === undefined ? [] : ["--as-of", `${asOf}`]), ...sharedArgs(command)];
-    const keyArg = start === undefined ? [] : [wordOf(Buffer.from(start))];
+    const keyArg = start === undefined ? [] : [bytesToArg(Buffer.from(start))];
     const args = keyArg[0]?.startsWith("-")
       ? [...keyFlags, ...otherFlags, "--", ...keyArg]
       : [...keyFlags, ...keyArg, ...otherFlags];
@@ -62,7 +62,7 @@ export function undoAdvice(
   const rangeFlags = [
     ...(flags.prefix === true ? ["--prefix"] : []),
     ...(flags.fromKey === true ? ["--from-key"] : []),
-    ...(flags.rangeEnd === undefined ? [] : ["--range-end", wordOf(Buffer.from(flags.rangeEnd))]),
+    ...(flags.rangeEnd === undefined ? [] : ["--range-end", bytesToArg(Buffer.from(flags.rangeEnd))]),
   ];
   return exact([commandFor(rangeFlags, key)]);
 }

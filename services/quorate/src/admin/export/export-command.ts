@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { everyKey, type KeyRange, type QuorateClient } from "@quorate/client";
 import type { Command } from "commander";
 import { requireQuorum, withRetries, forEachConcurrently } from "../../connection/retries";
-import { wordBytes } from "../../terminal/word-bytes";
+import { argToBytes } from "../../terminal/word-bytes";
 import { ProgressLine } from "../../terminal/progress-line";
 import { clusterCommand, exactOption, keyOptions, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
@@ -42,7 +42,7 @@ interface ExportSummary {
 
 /** `quorate export`: writes keys at one revision as lines of JSON, which `quorate import` reads. */
 export function exportCommand(): Command {
-  return keyOptions(clusterCommand("export").argument("[key]", "", wordBytes))
+  return keyOptions(clusterCommand("export").argument("[key]", "", argToBytes))
     .description("write all keys or a range of keys at one revision as lines of JSON")
     .addOption(exactOption())
     .option("--rev <revision>", "the revision; default: the newest")

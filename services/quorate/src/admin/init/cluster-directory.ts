@@ -7,7 +7,7 @@ import { replaceFile, readSmallFile } from "@quorate/files";
 import { AdminFiles, ADMINISTRATOR, PLAN_FILE, type ClusterPlan } from "../../installation/admin-files";
 import { PORTS, SECRETS, urlOf } from "../../installation/layout";
 import { CommandError } from "../../terminal/command-error";
-import { shellWord } from "../../terminal/command-name";
+import { shellQuote } from "../../terminal/command-name";
 import { writeBrokerConfig } from "../broker/broker-config-command";
 import { CertificateDirectory, type Owner } from "../certs/certificate-folder";
 import { AUTHORITY_DAYS, checkHosts, DAYS } from "../certs/certs-command";
@@ -175,7 +175,7 @@ export class ClusterDirectory {
       ETCDCTL_KEY: key,
       QUORATE_ADMIN_DIR: resolve(this.#admin),
     };
-    const lines = Object.entries(variables).map(([name, value]) => `export ${name}=${shellWord(value)}\n`);
+    const lines = Object.entries(variables).map(([name, value]) => `export ${name}=${shellQuote(value)}\n`);
     return `# For quorate and etcdctl. After you move this directory, run quorate init again.\n${lines.join("")}`;
   }
 }

@@ -3,7 +3,7 @@ import { Command } from "commander";
 import { AdminFiles, ADMINISTRATOR, type ClusterPlan } from "../../installation/admin-files";
 import { LOCAL_BACKUPS } from "../../installation/layout";
 import { usageError } from "../../terminal/command-error";
-import { shellWord } from "../../terminal/command-name";
+import { shellQuote } from "../../terminal/command-name";
 import { repeatedList } from "../../terminal/repeated-list";
 import { plannedLogins } from "../broker/broker-config-command";
 import { plannedOwners } from "../certs/certs-command";
@@ -110,7 +110,7 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void, s3C
     );
   for (const line of planWarnings(plan, earlier, directory.hasS3Credentials)) warn(line);
 
-  const pathOf = (...parts: string[]): string => shellWord(join(flags.out, ...parts));
+  const pathOf = (...parts: string[]): string => shellQuote(join(flags.out, ...parts));
   return [
     `${earlier === undefined ? "Created the NEW cluster" : "Updated the cluster"} ${plan.cluster}.`,
     ...plan.members.map(

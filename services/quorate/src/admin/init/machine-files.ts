@@ -10,7 +10,7 @@ import {
   SECRETS,
   urlOf,
 } from "../../installation/layout";
-import { shellWord } from "../../terminal/command-name";
+import { shellQuote } from "../../terminal/command-name";
 import { MEMBER_FILES } from "../certs/certs-command";
 import { directoryOf } from "./cluster-plan";
 
@@ -160,7 +160,7 @@ install -D -m 644 backup-agent.conf ${dropInOf(`backup-agent@${name}`)}
 systemctl daemon-reload
 
 # The units can't create these, because the rest of the file system is read-only for them.
-for directory in ${sharedDirectories.map(shellWord).join(" ")}; do
+for directory in ${sharedDirectories.map(shellQuote).join(" ")}; do
   runuser -u quorate -- test -w "$directory" ||
     echo "Warning: the user quorate can't write to $directory. Mount or create that directory before you start the units." >&2
 done

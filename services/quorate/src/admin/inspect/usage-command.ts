@@ -17,7 +17,7 @@ import {
 } from "@quorate/inspection";
 import { Option, type Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
-import { wordBytes } from "../../terminal/word-bytes";
+import { argToBytes } from "../../terminal/word-bytes";
 import { withClient } from "../../connection/connection";
 import { wantsJson, table, textLine } from "../../output/output-format";
 import { tellTerminal, withProgress } from "../../terminal/progress-line";
@@ -40,7 +40,7 @@ const USAGE_TIMEOUT_MS = 300_000;
 export function usageCommand(): Command {
   return clusterCommand("usage")
     .description("show what fills the store: size, number of keys and growth of the largest prefixes")
-    .argument("[prefix]", "default: all keys", wordBytes)
+    .argument("[prefix]", "default: all keys", argToBytes)
     .option("--depth <levels>", "how many levels of prefixes to show", "3")
     .option("--limit <count>", "largest number of lines below each prefix", "10")
     .addOption(

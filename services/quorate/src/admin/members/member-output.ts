@@ -2,7 +2,7 @@ import { hexId } from "@quorate/base";
 import type { Member, MemberAddition, MembershipChange, MemberStatus, ResponseHeader } from "@quorate/client";
 import { siteText, type SiteOverview } from "@quorate/inspection";
 import { isMajority } from "@quorate/quorum";
-import { shellWord, commandName } from "../../terminal/command-name";
+import { shellQuote, commandName } from "../../terminal/command-name";
 import { headerFields } from "../../output/kv-fields";
 import { headerJson } from "../../output/kv-json";
 import {
@@ -141,9 +141,9 @@ function startCommandLines(name: string, added: NamedAddition): string[] {
   return [
     "",
     `The variables are for a raft-node. \`${commandName()} member\` finds its ids by itself. Start it with an empty directory${token}:`,
-    `  ${commandName()} member --name ${shellWord(name)} --initial-cluster-token ${cluster ?? "TOKEN"} --initial-cluster-state existing \\`,
-    `    --initial-advertise-peer-urls ${shellWord(member.peerUrls.join())} --listen-peer-urls ${shellWord(member.peerUrls.join())} \\`,
-    `    --initial-cluster ${shellWord(initialCluster(name, added))}`,
+    `  ${commandName()} member --name ${shellQuote(name)} --initial-cluster-token ${cluster ?? "TOKEN"} --initial-cluster-state existing \\`,
+    `    --initial-advertise-peer-urls ${shellQuote(member.peerUrls.join())} --listen-peer-urls ${shellQuote(member.peerUrls.join())} \\`,
+    `    --initial-cluster ${shellQuote(initialCluster(name, added))}`,
   ];
 }
 

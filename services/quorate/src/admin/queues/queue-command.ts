@@ -6,7 +6,7 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { timeoutOf } from "../../connection/cluster-resolver";
 import { withClient } from "../../connection/connection";
 import { wantsJson, jsonLine, table, textLine, textLines } from "../../output/output-format";
-import { wordBytes } from "../../terminal/word-bytes";
+import { argToBytes } from "../../terminal/word-bytes";
 import { cancelCommand, deleteDeadCommand, rescheduleCommand, retryCommand } from "./change-jobs";
 import { findQueues } from "./find-queues";
 import { queueNamed, warnIfMissing } from "./named-queue";
@@ -16,7 +16,7 @@ import { deadCommand, jobsCommand, showCommand } from "./show-jobs";
 export function queueCommand(): Command {
   const list = clusterCommand("list")
     .description("show the queues that have jobs or are paused, and the number of jobs in each")
-    .argument("[prefix]", "default: all keys", wordBytes)
+    .argument("[prefix]", "default: all keys", argToBytes)
     .action((start: Uint8Array | undefined, flags: OutputFlags) => {
       const isJson = wantsJson(flags);
       return withClient(flags, (client) => printQueues(start ?? EMPTY_BYTES, isJson, client));

@@ -7,7 +7,7 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { withClient } from "../../connection/connection";
 import { jsonLine, table, textLine, textLines, wantsJson, type JsonObject } from "../../output/output-format";
 import { CommandError, usageError } from "../../terminal/command-error";
-import { shellWord } from "../../terminal/command-name";
+import { shellQuote } from "../../terminal/command-name";
 import { wholeNumber } from "../../terminal/whole-number";
 import { queueNamed, warnIfMissing } from "./named-queue";
 
@@ -39,7 +39,7 @@ export function jobsCommand(): Command {
         if (isJson) return void process.stdout.write(jsonLine({ jobs: jobs.map(jsonOfJob), next }));
         const noJobsText = `The queue ${name} has no ${after === undefined ? "" : "more "}${state} jobs.`;
         process.stdout.write(jobs.length === 0 ? textLine(noJobsText) : jobTable(state, jobs));
-        if (next !== undefined) process.stdout.write(textLine(`The next page: --after ${shellWord(next)}`));
+        if (next !== undefined) process.stdout.write(textLine(`The next page: --after ${shellQuote(next)}`));
       });
     });
 }

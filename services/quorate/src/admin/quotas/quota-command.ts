@@ -5,7 +5,7 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { printCall } from "../../connection/printed-call";
 import { renderCounts } from "../../output/output-format";
 import { usageError } from "../../terminal/command-error";
-import { wordBytes } from "../../terminal/word-bytes";
+import { argToBytes } from "../../terminal/word-bytes";
 import { explainLack } from "../inspect/inspection-flags";
 import { LIMIT_FLAGS, limitsOf, ownerAndLogin, type LimitFlags } from "./quota-flags";
 import { renderQuotas } from "./quota-output";
@@ -51,7 +51,7 @@ export function quotaCommand(): Command {
 
 /** Makes a command that takes a prefix or a user. */
 function ownerCommand(name: string, act: Action): Command {
-  const command = clusterCommand(name).argument("[prefix]", "", wordBytes);
+  const command = clusterCommand(name).argument("[prefix]", "", argToBytes);
   const users: string[] = [];
   command.options.find(({ long }) => long === "--user")!.description =
     "NAME in place of a prefix: whose quota it is. NAME:PASSWORD, also as a second --user: who logs in (env QUORATE_USER)";

@@ -1,7 +1,7 @@
 import { hexId } from "@quorate/base";
 import { signOfLifeText, type RecoveryRefusal, type SignOfLife } from "@quorate/lifecycle";
 import { CommandError, usageError } from "../../terminal/command-error";
-import { shellWord } from "../../terminal/command-name";
+import { shellQuote } from "../../terminal/command-name";
 
 const OTHER_SIDE_HINT = "To keep the other side, run --keep on one of its machines.";
 const RUN_AGAIN = "Nothing was changed. Run the command again.";
@@ -49,7 +49,7 @@ function refusalText(refusal: RecoveryRefusal, keep: boolean): string {
     case "members-not-asked":
       return (
         `${refusal.members.join(", ")} runs, and may have a fuller copy. Start the member here, which then asks it, or give --user, --cacert, --cert and ` +
-        `--key (for raft-nodes: --nats-url and --broker-credentials). To go on without it, give --use ${shellWord(refusal.chosen)}.`
+        `--key (for raft-nodes: --nats-url and --broker-credentials). To go on without it, give --use ${shellQuote(refusal.chosen)}.`
       );
     case "unreadable-copies":
       return explicitChoiceText(refusal.needs.join(" "), refusal.chosen);
@@ -59,7 +59,7 @@ function refusalText(refusal: RecoveryRefusal, keep: boolean): string {
         refusal.chosen,
       );
     case "restore-while-running":
-      return `This copy must be restored, and the raft-node here runs. Nothing was changed. Stop it, and run the command again with --use ${shellWord(refusal.chosen)}.`;
+      return `This copy must be restored, and the raft-node here runs. Nothing was changed. Stop it, and run the command again with --use ${shellQuote(refusal.chosen)}.`;
     case "etcd-data":
       return `${refusal.path} has the data of etcd. Start its member with --force-new-cluster instead.`;
     case "unknown-member":
@@ -95,5 +95,5 @@ function clusterLivesText(sign: SignOfLife, keep: boolean): string {
 
 /** Returns the refusal for when something can't be read. That may have more data than the chosen copy, so the operator must choose the copy explicitly with `--use`. */
 function explicitChoiceText(remedy: string, chosen: string): string {
-  return `Nothing was changed. ${remedy} To go on with what was found, give --use ${shellWord(chosen)}.`;
+  return `Nothing was changed. ${remedy} To go on with what was found, give --use ${shellQuote(chosen)}.`;
 }

@@ -4,7 +4,7 @@ import { hexId, parseHexId, messageOf } from "@quorate/base";
 import { isEncryptedUrl } from "@quorate/options";
 import { initialMembersOf, type RestoredMember } from "@quorate/raft-node";
 import { usageError } from "../../terminal/command-error";
-import { shellWord, commandName, flagOf } from "../../terminal/command-name";
+import { shellQuote, commandName, flagOf } from "../../terminal/command-name";
 import { writeTopology } from "../../dev/data-directory";
 import { commandFor } from "../../connection/hints";
 import { MEMBERS_DEFAULT, newTopology } from "../../dev/topology";
@@ -103,17 +103,17 @@ function memberLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
 function memberStartCommand(name: string, dataDir: string, advertised: readonly string[]): string {
   const args = [
     `${commandName()} member`,
-    ...(name === "default" ? [] : [`--name ${shellWord(name)}`]),
-    ...(dataDir === resolve(`${name}.quorate`) ? [] : [`--data-dir ${shellWord(dataDir)}`]),
+    ...(name === "default" ? [] : [`--name ${shellQuote(name)}`]),
+    ...(dataDir === resolve(`${name}.quorate`) ? [] : [`--data-dir ${shellQuote(dataDir)}`]),
   ];
   const [peerUrl = PEER_URL_DEFAULT] = advertised;
   if (advertised.join() === PEER_URL_DEFAULT) return args.join(" ");
   const clientUrl = peerUrl.replace(/(?::\d*)?\/?$/, ":2379");
   return [
     ...args,
-    `--initial-advertise-peer-urls ${shellWord(advertised.join())}`,
-    `--listen-peer-urls ${shellWord(advertised.join())}`,
-    `--advertise-client-urls ${shellWord(clientUrl)} --listen-client-urls ${shellWord(clientUrl)}`,
+    `--initial-advertise-peer-urls ${shellQuote(advertised.join())}`,
+    `--listen-peer-urls ${shellQuote(advertised.join())}`,
+    `--advertise-client-urls ${shellQuote(clientUrl)} --listen-client-urls ${shellQuote(clientUrl)}`,
     ...(advertised.some(isEncryptedUrl) ? ["(and the flags for its certificates)"] : []),
   ].join(" ");
 }
@@ -141,7 +141,7 @@ function raftNodeLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
       `--initial-cluster does not name ${name}=${flags.memberId}, which is --name and --member-id`,
     );
   if (ownMember === undefined) throw usageError(`--initial-cluster does not name ${name}, which is --name`);
-  const start = `--name ${shellWord(name)} --cluster ${cluster} --initial-cluster-state existing`;
+  const start = `--name ${shellQuote(name)} --cluster ${cluster} --initial-cluster-state existing`;
   return {
     cluster,
     clusterId:
@@ -151,7 +151,7 @@ function raftNodeLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
     members: requireDistinct(members),
     memberDirectories: [{ memberId: ownMember.id, directory: "." }],
     finish: () => undefined,
-    next: `${commandName()} raft-node ${start} --data-dir ${shellWord(flags.dataDir)} (and the flags for its brokers)`,
+    next: `${commandName()} raft-node ${start} --data-dir ${shellQuote(flags.dataDir)} (and the flags for its brokers)`,
   };
 }
 

@@ -1,6 +1,6 @@
 /** The instructions that are printed after `quorate restore`. Only one member is restored. The others start empty, and get their data from it. */
 import { hexId, printable } from "@quorate/base";
-import { shellWord } from "../../terminal/command-name";
+import { shellQuote } from "../../terminal/command-name";
 import type { Layout } from "./layouts";
 import type { RestoreFlags } from "./restore-flags";
 
@@ -40,5 +40,5 @@ function flagsOfOthers({ layout, initialCluster = "", clusterId }: Flags, restor
     "new",
   ];
   const id = clusterId === undefined ? [] : ["--cluster-id", hexId(restored.clusterId)];
-  return [...args, ...id].map(shellWord).join(" ");
+  return [...args, ...id].map(shellQuote).join(" ");
 }

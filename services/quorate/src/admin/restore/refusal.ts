@@ -3,7 +3,7 @@ import { HistoryChoiceError, PointUnavailableError, requestForPlan, type Restore
 import { CommandError } from "../../terminal/command-error";
 import { repeatedCommand } from "../../terminal/repeated-command";
 import { timeText } from "../../terminal/time-text";
-import { givenWords } from "../../terminal/word-bytes";
+import { originalArgs } from "../../terminal/word-bytes";
 import { historyTable } from "./history-table";
 import { withInstants } from "./time-flag";
 
@@ -32,7 +32,7 @@ const POINT_FLAGS = [
  * @param dropped The flags to remove. Each takes a value.
  */
 export function commandWith(dropped: readonly string[], added: readonly string[]): string {
-  return repeatedCommand(withInstants(givenWords()), dropped, added);
+  return repeatedCommand(withInstants(originalArgs()), dropped, added);
 }
 
 /** Returns the current command line with the flags that select a restore point. For `restore`, `recover`, and `undelete` without `--as-of`. */

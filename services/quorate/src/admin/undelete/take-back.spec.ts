@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { wordOf } from "../../terminal/word-bytes";
+import { bytesToArg } from "../../terminal/word-bytes";
 import { takeBackCommand } from "./take-back";
 
 it("the command that takes an undo back has its keys and its connection, but no secret", () => {
@@ -40,7 +40,7 @@ it("the command that takes an undo back keeps the path of the backups, and hides
 
 it("a shell reads the same bytes from the command that takes an undo back", () => {
   const key = Buffer.concat([Buffer.from("it's \\ é\t\n\u001ba"), Buffer.of(0xff, 0x31)]);
-  const [, word] = /undelete (.*) --as-of/.exec(takeBackCommand(["undelete", wordOf(key)], 7))!;
+  const [, word] = /undelete (.*) --as-of/.exec(takeBackCommand(["undelete", bytesToArg(key)], 7))!;
   expect(word).toMatch(/^[ -~]+$/);
   expect(execFileSync("bash", ["-c", `printf %s ${word}`])).toEqual(key);
 });

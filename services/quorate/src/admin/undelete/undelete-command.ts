@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { clusterCommand, keyOptions } from "../../connection/cluster-command";
 import { usageError } from "../../terminal/command-error";
-import { wordBytes } from "../../terminal/word-bytes";
+import { argToBytes } from "../../terminal/word-bytes";
 import { isSnapshotFile } from "../past/snapshot";
 import { undo, type UndoFlags } from "./undo";
 import { CONFIRMATIONS } from "./undo-plan";
@@ -11,7 +11,7 @@ export function undeleteCommand(): Command {
     .description(
       "show the keys that were deleted or, with --as-of, overwritten, and bring them back with --yes",
     )
-    .argument("[key]", 'if you don\'t know it: --prefix ""', wordBytes)
+    .argument("[key]", 'if you don\'t know it: --prefix ""', argToBytes)
     .option(
       "--as-of <time|revision>",
       "put the keys back as they were then, such as 10m (ago) or 2026-01-31T12:00:00Z; reads the backups if the history is compacted",

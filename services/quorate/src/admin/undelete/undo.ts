@@ -12,7 +12,7 @@ import { CommandError, usageError } from "../../terminal/command-error";
 import { ProgressLine } from "../../terminal/progress-line";
 import { timeText } from "../../terminal/time-text";
 import { wholeNumber } from "../../terminal/whole-number";
-import { givenWords } from "../../terminal/word-bytes";
+import { originalArgs } from "../../terminal/word-bytes";
 import type { BackupChoice } from "../restore/restore-flags";
 import { momentOf, type Moment } from "../past/as-of";
 import { backupPages } from "../past/backup-pages";
@@ -208,7 +208,7 @@ async function carryOutAndCheck(
   if (writes.length > 0) printToStderr(`If this is interrupted, repeat it${retryHint || "."}`);
   if (name !== undefined && (writes.some(({ live }) => live) || plan.resumed.length > 0))
     printToStderr(
-      `To take this undo back: ${takeBackCommand(givenWords(), plan.revisionBefore, past.source === "snapshot")}`,
+      `To take this undo back: ${takeBackCommand(originalArgs(), plan.revisionBefore, past.source === "snapshot")}`,
     );
   if (writes.some(({ live }) => !live))
     printToStderr(

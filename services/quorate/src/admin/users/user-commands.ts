@@ -6,7 +6,7 @@ import { parseOutputFormat, textLine } from "../../output/output-format";
 import { renderNames, renderRole, renderUser, printChange } from "./auth-output";
 import { printCall, withHeader } from "../../connection/printed-call";
 import { withTerminal } from "../../terminal/prompt";
-import { wordBytes } from "../../terminal/word-bytes";
+import { argToBytes } from "../../terminal/word-bytes";
 import { inputLines } from "../../client/standard-input";
 
 interface PasswordFlags extends OutputFlags {
@@ -173,6 +173,6 @@ const PASSWORD_LINE_BYTES_MAX = 64 * 1024;
 async function readFirstLine(): Promise<string> {
   // As in Node's readline, a CR ends the line too, and bytes that aren't UTF-8 are replaced.
   for await (const line of inputLines(PASSWORD_LINE_BYTES_MAX))
-    return Buffer.from(wordBytes(line)).toString().split("\r")[0]!;
+    return Buffer.from(argToBytes(line)).toString().split("\r")[0]!;
   return "";
 }
