@@ -7,7 +7,7 @@ import { median } from "../performance/figures";
 import { knownFaultsIn, surprisesIn } from "./expected-failures";
 import { runPlan } from "./run-plan";
 import {
-  drawPlan,
+  randomPlan,
   EVENTS,
   eventsOf,
   SINGLE_FAILURES,
@@ -99,7 +99,7 @@ function fixedPlans({
   singleFailures,
 }: Flags): Plan[] {
   const events = namedEvents ?? (singleFailures === true ? SINGLE_FAILURES : EVENTS);
-  if (seed !== undefined) return [drawPlan(seed)];
+  if (seed !== undefined) return [randomPlan(seed)];
   const plans = topologies.map((topology) => ({
     topology,
     events: events.filter((event) => eventsOf(topology).includes(event)),
@@ -114,7 +114,7 @@ function fixedPlans({
 
 function* randomPlans(minutes: number): Generator<Plan> {
   const until = performance.now() + minutes * 60_000;
-  do yield drawPlan(randomInt(SEED_MAX));
+  do yield randomPlan(randomInt(SEED_MAX));
   while (performance.now() < until);
 }
 

@@ -80,7 +80,7 @@ export function eventsOf(topology: Topology): readonly EventName[] {
 
 const EVENTS_PER_SEED = 5;
 
-export function drawPlan(seed: number): Plan {
+export function randomPlan(seed: number): Plan {
   const prng = seededPrng(seed);
   const topology = randomPick(prng, TOPOLOGIES);
   // Only a cluster that the last release has started can be upgraded.

@@ -6,7 +6,7 @@ import { longestWait, PROMPT_MS, waitAfterFault } from "./application/waits";
 import { checkEqual, type Contents } from "./contents";
 import { surprisesIn, type ExpectedFailure } from "./expected-failures";
 import { keptRevisionIn } from "./installation/installation";
-import { drawPlan, eventsOf, TOPOLOGIES, type Cell } from "./table";
+import { randomPlan, eventsOf, TOPOLOGIES, type Cell } from "./table";
 import { brokenInvariants, judgeSingleFailure, judgeWaits } from "./verdict";
 
 describe("the ledger", () => {
@@ -225,7 +225,7 @@ describe("a client's wait", () => {
 });
 
 it("seeds reach every cell of the table, and no other", () => {
-  const plans = Array.from({ length: 1000 }, (_, seed) => drawPlan(seed));
+  const plans = Array.from({ length: 1000 }, (_, seed) => randomPlan(seed));
   const table = TOPOLOGIES.map((topology) => ({ topology, events: eventsOf(topology) }));
   const cellsOf = (all: typeof plans) =>
     new Set(all.flatMap(({ topology, events }) => events.map((one) => `${topology} ${one}`)));

@@ -97,7 +97,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
     await stream.write(undefined);
     for (let count = 0; count < 63; count += 1) await stream.writeSegment();
     const parts = planMerge((await repository.list()).manifests);
-    await mergeBackups(repository, parts, stream.drawName());
+    await mergeBackups(repository, parts, stream.nextIdSuffix());
     for (const part of parts) await repository.remove(part);
     await repository.tidy();
 

@@ -38,7 +38,7 @@ export class BuildChoice {
     return this.#refusals;
   }
 
-  draw(): void {
+  chooseBuild(): void {
     const isUpgraded =
       !this.options.mixesBuilds ||
       this.#needsFinalBuild ||

@@ -73,7 +73,7 @@ describe("a simulated member with a state that its log does not explain", () => 
         configuration: { incoming: [11n, 12n] as MemberId[], outgoing: [], learners: [] },
         witness: {
           address: "file:///store",
-          access: { open: async () => store, drawName: () => `${(names += 1)}` },
+          access: { open: async () => store, randomName: () => `${(names += 1)}` },
         },
       });
       await cluster.pass(10_000);

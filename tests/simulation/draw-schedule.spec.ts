@@ -1,4 +1,4 @@
-import { DRAWN_FAULTS, drawSchedule } from "./draw-schedule";
+import { RANDOM_FAULT_KINDS, generateSchedule } from "./draw-schedule";
 import { streamOf } from "./streams";
 
 const OPTIONS = {
@@ -15,7 +15,7 @@ const OPTIONS = {
 describe("a drawn schedule", () => {
   it("is ordered by time, ends with the faults, and can be stored as data", () => {
     for (let seed = 1; seed <= 50; seed += 1) {
-      const schedule = drawSchedule(seed, OPTIONS);
+      const schedule = generateSchedule(seed, OPTIONS);
       expect(schedule).toEqual([...schedule].sort((left, right) => left.atMs - right.atMs));
       expect(schedule.every(({ atMs, forMs }) => forMs >= 0 && atMs + forMs <= OPTIONS.endMs)).toBe(true);
       expect(JSON.parse(JSON.stringify(schedule))).toEqual(schedule);
@@ -25,16 +25,16 @@ describe("a drawn schedule", () => {
   it("has every kind of fault in some seed, and all kinds in none", () => {
     const kinds = Array.from(
       { length: 50 },
-      (_, seed) => new Set(drawSchedule(seed, OPTIONS).map(({ kind }) => kind)),
+      (_, seed) => new Set(generateSchedule(seed, OPTIONS).map(({ kind }) => kind)),
     );
-    for (const kind of DRAWN_FAULTS) expect(kinds.filter((seedKinds) => seedKinds.has(kind)).length).toBeGreaterThan(2);
-    for (const seedKinds of kinds) expect(DRAWN_FAULTS.every((kind) => seedKinds.has(kind))).toBe(false);
+    for (const kind of RANDOM_FAULT_KINDS) expect(kinds.filter((seedKinds) => seedKinds.has(kind)).length).toBeGreaterThan(2);
+    for (const seedKinds of kinds) expect(RANDOM_FAULT_KINDS.every((kind) => seedKinds.has(kind))).toBe(false);
   });
 
   it("has the same faults with and without an operator", () => {
     const faults = (hasOperator: boolean) =>
-      drawSchedule(7, { ...OPTIONS, operated: hasOperator }).filter(({ kind }) =>
-        DRAWN_FAULTS.some((randomKind) => randomKind === kind),
+      generateSchedule(7, { ...OPTIONS, operated: hasOperator }).filter(({ kind }) =>
+        RANDOM_FAULT_KINDS.some((randomKind) => randomKind === kind),
       );
     expect(faults(true)).toEqual(faults(false));
   });

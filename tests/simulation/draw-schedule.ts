@@ -8,10 +8,10 @@ import {
   type ScheduleItem,
   type Victim,
 } from "./schedule";
-import { generateDataLossScenario, drawWitnessFaults, type WITNESS_FAULTS } from "./draw-witness-faults";
+import { generateDataLossScenario, generateWitnessFaults, type WITNESS_FAULTS } from "./draw-witness-faults";
 import { OPERATOR_ACTIONS } from "./simulated-operator";
 import { streamOf } from "./streams";
-import { drawScenario } from "./scenarios";
+import { generateScenario } from "./scenarios";
 
 export interface ScheduleOptions {
   /** All faults end at this time. */
@@ -102,19 +102,19 @@ const FAULT_GENERATORS: { readonly [K in RandomFaultKind]: FaultGenerator<K> } =
   "route-cut": (prng) => ({ broker: randomChoice(prng) }),
 };
 /** The kinds of faults that are generated at random. Each must occur in every set of seeds that is large enough. */
-export const DRAWN_FAULTS = Object.keys(FAULT_GENERATORS) as RandomFaultKind[];
+export const RANDOM_FAULT_KINDS = Object.keys(FAULT_GENERATORS) as RandomFaultKind[];
 
 /** Kinds with many variants, which are picked more often. */
 const FREQUENT_FAULT_KINDS: readonly RandomFaultKind[] = ["crash", "crash", "crash-at"];
 
 /** Generates all events of a seed: the kinds of faults, their times, targets and lengths, and the operators' actions. */
-export function drawSchedule(seed: number, options: ScheduleOptions): Schedule {
+export function generateSchedule(seed: number, options: ScheduleOptions): Schedule {
   const { hasWitness = false, losesLogs, endMs } = options;
   const dataLossScenario = hasWitness && losesLogs ? generateDataLossScenario(streamOf(seed, "damage"), endMs) : undefined;
   const items: ScheduleItem[] = [
-    ...(dataLossScenario ?? drawScenario(seed, options) ?? generateFaults(streamOf(seed, "faults"), options)),
+    ...(dataLossScenario ?? generateScenario(seed, options) ?? generateFaults(streamOf(seed, "faults"), options)),
     ...generateOperations(streamOf(seed, "operations"), options),
-    ...(hasWitness && dataLossScenario === undefined ? drawWitnessFaults(streamOf(seed, "witness"), endMs) : []),
+    ...(hasWitness && dataLossScenario === undefined ? generateWitnessFaults(streamOf(seed, "witness"), endMs) : []),
   ];
   items.push(...generateUpsets(streamOf(seed, "upsets"), items, options));
   return items.sort((left, right) => left.atMs - right.atMs);
@@ -127,7 +127,7 @@ function generateFaults(prng: Prng, options: ScheduleOptions): ScheduleItem[] {
     items.push({ atMs: 0, forMs: 0, kind: "network-quality", ...randomNetworkQuality(prng) });
   // Swarm testing: each seed has its own subset of faults, because some faults hide the effects of others.
   const kindChance = randomPick(prng, [0.1, 0.3, 0.6]);
-  const kinds = DRAWN_FAULTS.filter((kind) => randomChance(prng, FREQUENT_FAULT_KINDS.includes(kind) ? 0.6 : kindChance));
+  const kinds = RANDOM_FAULT_KINDS.filter((kind) => randomChance(prng, FREQUENT_FAULT_KINDS.includes(kind) ? 0.6 : kindChance));
   const weighted = [...kinds, ...FREQUENT_FAULT_KINDS.filter((kind) => kinds.includes(kind))];
   const quietMsMax = randomPick(prng, [500, 2000]) * pauseFactor(options);
   // The number of faults that may overlap.

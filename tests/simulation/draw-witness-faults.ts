@@ -10,7 +10,7 @@ const SECOND_LOSS_MS = 5000;
 const randomChoice = (prng: Prng): number => randomInteger(prng, 0, 119);
 
 /** Generates the faults of the halves of the voters and of the witness store. They come on top of the faults that all seeds have. */
-export function drawWitnessFaults(prng: Prng, endMs: number): ScheduleItem[] {
+export function generateWitnessFaults(prng: Prng, endMs: number): ScheduleItem[] {
   const items: ScheduleItem[] = [];
   const generators = [
     randomHalfFault,

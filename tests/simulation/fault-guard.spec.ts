@@ -1,8 +1,8 @@
-import { DRAWN_FAULTS } from "./draw-schedule";
+import { RANDOM_FAULT_KINDS } from "./draw-schedule";
 import { rareFaults } from "./fault-guard";
 
 describe("rareFaults", () => {
-  const all = Object.fromEntries(DRAWN_FAULTS.map((kind) => [kind, 1]));
+  const all = Object.fromEntries(RANDOM_FAULT_KINDS.map((kind) => [kind, 1]));
 
   it("returns nothing if every kind of fault occurred often enough", () => {
     expect(rareFaults(Array.from({ length: 100 }, () => all))).toEqual([]);
@@ -12,6 +12,6 @@ describe("rareFaults", () => {
     const { ring: _, ...rest } = all;
     const counts = Array.from({ length: 100 }, (_seed, index) => (index < 2 ? all : rest));
     expect(rareFaults(counts)).toEqual(["ring: 2 in 100 seeds"]);
-    expect(rareFaults([{}])).toHaveLength(DRAWN_FAULTS.length);
+    expect(rareFaults([{}])).toHaveLength(RANDOM_FAULT_KINDS.length);
   });
 });

@@ -1,4 +1,4 @@
-import { DRAWN_FAULTS } from "./draw-schedule";
+import { RANDOM_FAULT_KINDS } from "./draw-schedule";
 import type { FaultCounts } from "./nemesis";
 import type { FaultKind } from "./schedule";
 
@@ -8,7 +8,7 @@ const SEEDS_PER_FAULT = 50;
 /** Returns the kinds of faults that occurred too rarely to prove anything, with their counts. */
 export function rareFaults(
   counts: readonly FaultCounts[],
-  kinds: readonly FaultKind[] = DRAWN_FAULTS,
+  kinds: readonly FaultKind[] = RANDOM_FAULT_KINDS,
 ): string[] {
   return kinds.flatMap((kind) => {
     const total = counts.reduce((sum, { [kind]: count = 0 }) => sum + count, 0);

@@ -118,7 +118,7 @@ export class HealingCluster {
         time: this.time,
         network: this.network,
         subjects: this.subjects,
-        drawId: () => this.#nextId(),
+        nextId: () => this.#nextId(),
         join: (id) => this.#newMember(name, id, NO_MEMBERS),
       },
     );

@@ -17,7 +17,7 @@ export interface HealingHostDependencies {
   readonly time: VirtualTime;
   readonly network: MemoryNetwork;
   readonly subjects: Subjects;
-  readonly drawId: () => MemberId;
+  readonly nextId: () => MemberId;
   /** Creates a member with empty disks that joins. */
   readonly join: (id: MemberId) => SimulatedMember;
 }
@@ -73,7 +73,7 @@ export class HealingHost {
   }
 
   async #requestAdmission(process: object): Promise<void> {
-    const { time, network, subjects, drawId: nextId, join } = this.dependencies;
+    const { time, network, subjects, nextId, join } = this.dependencies;
     const { name, requestedRole } = this.options;
     const { volume } = this;
     const formerId = volume.member?.id;

@@ -1,4 +1,4 @@
-import { DRAWN_FAULTS } from "./draw-schedule";
+import { RANDOM_FAULT_KINDS } from "./draw-schedule";
 import { SOMETIMES } from "./marks";
 import { RunSet } from "./run-set";
 import type { SimulationReport } from "./simulation-report";
@@ -13,7 +13,7 @@ const RICH: SimulationReport = {
   searched: true,
   listElements: 1000,
   leaders: 1000,
-  faults: Object.fromEntries(DRAWN_FAULTS.map((kind) => [kind, 1])),
+  faults: Object.fromEntries(RANDOM_FAULT_KINDS.map((kind) => [kind, 1])),
   diskDeaths: 1000,
   boundaryDeaths: 1000,
   snapshots: 1000,

@@ -1,4 +1,4 @@
-import { DRAWN_FAULTS } from "./draw-schedule";
+import { RANDOM_FAULT_KINDS } from "./draw-schedule";
 import { WITNESS_FAULTS } from "./draw-witness-faults";
 import { rareFaults } from "./fault-guard";
 import { seedsFor, SOME, SOMETIMES, SOMETIMES_WITH_WITNESS, type RareState } from "./marks";
@@ -50,7 +50,7 @@ const CHECKED_COUNTERS = Object.keys(MINIMUM_AVERAGES) as CheckedCounter[];
 
 /** What a set of seeds must have done. The seeds with a witness have few clients, so they prove little about watches and leases. */
 const REQUIRED_COVERAGE = {
-  usual: { counts: CHECKED_COUNTERS, marks: SOMETIMES, faults: DRAWN_FAULTS },
+  usual: { counts: CHECKED_COUNTERS, marks: SOMETIMES, faults: RANDOM_FAULT_KINDS },
   witness: {
     counts: ["acknowledgedWrites", "reads", "unknown", "leaders", "changes", "snapshots"],
     marks: SOMETIMES_WITH_WITNESS,

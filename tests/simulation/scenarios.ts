@@ -16,7 +16,7 @@ interface Scenario {
   /** True if such a cluster can reach the state. */
   readonly suits: (options: ScenarioOptions) => boolean;
   /** Generates one attempt, starting at time 0. */
-  readonly draw: (prng: Prng, options: ScenarioOptions) => readonly ScheduleItem[];
+  readonly generate: (prng: Prng, options: ScenarioOptions) => readonly ScheduleItem[];
   /** The duration of one attempt. */
   readonly lastsMs: number;
 }
@@ -70,7 +70,7 @@ const SCENARIOS: readonly Scenario[] = [
   {
     suits: ({ losesLogs, voters }) => losesLogs && voters > 2,
     lastsMs: 3000,
-    draw: (prng, { voters }) => {
+    generate: (prng, { voters }) => {
       const victim = randomInteger(prng, 0, voters - 1);
       const crash = { kind: "crash", victim, powerLoss: true } as const;
       return [
@@ -85,7 +85,7 @@ const SCENARIOS: readonly Scenario[] = [
   {
     suits: ({ keepsLittle, voters }) => keepsLittle && voters > 2,
     lastsMs: 3000,
-    draw: (prng, { voters }) => {
+    generate: (prng, { voters }) => {
       const victim = randomInteger(prng, 0, voters - 1);
       const boundary = randomPick<Boundary>(prng, ["snapshot-staged", "snapshot-decided"]);
       return [
@@ -98,7 +98,7 @@ const SCENARIOS: readonly Scenario[] = [
   {
     suits: ({ operated }) => operated,
     lastsMs: 2200,
-    draw: (prng) => [
+    generate: (prng) => [
       faultAt(0, 0, { kind: "order", action: "add", pick: 0 }),
       faultAt(CATCH_UP_MS, 0, { kind: "order", action: "replace", pick: randomInteger(prng, 0, 99) }),
       ...randomPick(prng, DURING_REPLACEMENT)(prng),
@@ -108,7 +108,7 @@ const SCENARIOS: readonly Scenario[] = [
   {
     suits: ({ voters }) => voters > 2,
     lastsMs: 3300,
-    draw: (prng) => [
+    generate: (prng) => [
       faultAt(0, 2500, { kind: "one-way", victim: "leader", deaf: false }),
       faultAt(randomInteger(prng, 0, 300), 2500, { kind: "slow-sync", victim: "leader", disk: "log" }),
     ],
@@ -117,7 +117,7 @@ const SCENARIOS: readonly Scenario[] = [
   {
     suits: ({ losesLogs, voters }) => losesLogs && voters > 2,
     lastsMs: 3300,
-    draw: (prng, { voters }) => {
+    generate: (prng, { voters }) => {
       const loser = randomInteger(prng, 0, voters - 1);
       const others = Array.from({ length: voters - 1 }, (_, nth) => (loser + nth + 1) % voters);
       const missMs = randomInteger(prng, 20, 150);
@@ -133,17 +133,17 @@ const SCENARIOS: readonly Scenario[] = [
   {
     suits: ({ voters }) => voters > 2,
     lastsMs: 4900,
-    draw: (prng) => [faultAt(0, 4800, { kind: "returning-leader", holdsUp: randomChance(prng, 0.5) })],
+    generate: (prng) => [faultAt(0, 4800, { kind: "returning-leader", holdsUp: randomChance(prng, 0.5) })],
   },
 ];
 
 /** Generates the events of a seed that has a scenario instead of random faults. Returns `undefined` for most seeds. */
-export function drawScenario(seed: number, options: ScenarioOptions): ScheduleItem[] | undefined {
+export function generateScenario(seed: number, options: ScenarioOptions): ScheduleItem[] | undefined {
   const prng = streamOf(seed, "theme");
   if (!randomChance(prng, SCENARIO_CHANCE)) return undefined;
   const suitable = SCENARIOS.filter(({ suits }) => suits(options));
   if (suitable.length === 0) return undefined;
-  const { draw: generate, lastsMs } = randomPick(prng, suitable);
+  const { generate, lastsMs } = randomPick(prng, suitable);
   const items: ScheduleItem[] = [];
   for (let beginMs = BEGIN_MS; beginMs + lastsMs <= options.endMs; beginMs += lastsMs)
     for (const item of generate(prng, options)) items.push({ ...item, atMs: beginMs + item.atMs });

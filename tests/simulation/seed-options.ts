@@ -53,7 +53,7 @@ export interface SeedOptions {
 export type MemberOptions = Omit<SimulatedMemberOptions, "name" | "memberId" | "clusterId" | "configuration">;
 
 /** Generates the options of a seed. The same seed always gives the same options. */
-export function drawSeedOptions(seed: number): SeedOptions {
+export function generateSeedOptions(seed: number): SeedOptions {
   const prng = streamOf(seed, "cluster");
   const limits = limitsOf(seed);
   const hasWitness = seed > LAST_SEED_WITHOUT_WITNESS;

@@ -8,7 +8,7 @@ import {
   type StoreRequest,
   type Version,
 } from "../consistency/checkers/history";
-import { drawRequest, recordReads, type Mix } from "../consistency/workloads/random-request";
+import { randomRequest, recordReads, type Mix } from "../consistency/workloads/random-request";
 import { decodeStoreResponse, encodeStoreRequest } from "../consistency/workloads/store-messages";
 import type { SimulatedGateway, SimulatedReadKind } from "./simulated-gateway";
 
@@ -63,7 +63,7 @@ export class SimulatedClient {
     const { keys, mix, number, readsSerializably = false } = this.options;
     const { prng } = this.dependencies;
     const name = `${number}:${this.operations.length}`;
-    const request = drawRequest(prng, mix, keys, { name, seen: this.#seenVersions });
+    const request = randomRequest(prng, mix, keys, { name, seen: this.#seenVersions });
     const isSerializable = readsSerializably && request.kind === "range" && randomChance(prng, 0.5);
     return isSerializable ? { ...request, serializable: true } : request;
   }

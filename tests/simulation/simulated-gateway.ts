@@ -68,9 +68,9 @@ export class SimulatedGateway {
         scheduler: time,
         prng,
         tracer: NO_TRACER,
-        drawLeaseId: () => BigInt(prng.next() + 1) as LeaseId,
-        drawId: () => BigInt(prng.next() + 1),
-        drawTokenKey: () => "ab".repeat(32),
+        randomLeaseId: () => BigInt(prng.next() + 1) as LeaseId,
+        randomId: () => BigInt(prng.next() + 1),
+        randomTokenKey: () => "ab".repeat(32),
         startPasswordThread: () => {
           throw new Error("This gateway has no thread for passwords.");
         },

@@ -431,7 +431,7 @@ export class SimulatedMember implements CheckedMember {
   }
 
   #openState(storage: MemorySnapshotStorage<StateColumn>): AppliedState {
-    this.#build.draw();
+    this.#build.chooseBuild();
     try {
       const { clusterVersionMax } = this.#build;
       if (isUnfinished(storage.store))

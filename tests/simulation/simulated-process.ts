@@ -34,7 +34,7 @@ import { CommitIndexChecker } from "./commit-index-checker";
 import type { DurabilityChecker } from "./durability-checker";
 import type { ApplierMessage, ApplierReport } from "../../services/raft-node/src/messages/applier-messages";
 
-const NO_WITNESS = { open: () => Promise.reject(new Error("there is no store")), drawName: () => "" };
+const NO_WITNESS = { open: () => Promise.reject(new Error("there is no store")), randomName: () => "" };
 const TICK_MS = 100;
 
 export interface SimulatedProcessOptions extends SimulatedMemberOptions {

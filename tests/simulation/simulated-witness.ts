@@ -67,7 +67,7 @@ export class SimulatedWitness {
 
   accessOf(host: string): WitnessAccess {
     return {
-      drawName: () => `${(this.#keyCount += 1)}`,
+      randomName: () => `${(this.#keyCount += 1)}`,
       open: async (address) => {
         const [shared, own] = [
           getOrCreateStore(this.#stores, address),

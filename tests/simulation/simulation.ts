@@ -14,7 +14,7 @@ import { changesOf } from "../consistency/workloads/store-messages";
 import { LISTS, Participants, SUBJECTS } from "./participants";
 import { areLevel, expectAgreement } from "./convergence";
 import { directFaults, directModeOf, directOptions, type DirectMode } from "./direct-mode";
-import { drawSchedule } from "./draw-schedule";
+import { generateSchedule } from "./draw-schedule";
 import { CommitChecker } from "./commit-checker";
 import { Cuts } from "./faults/cuts";
 import { SimulatedBrokers } from "./faults/simulated-brokers";
@@ -27,7 +27,7 @@ import { QuorumChecker } from "./quorum-checker";
 import { ClusterObserver } from "./cluster-observer";
 import { expectPast } from "./past-reads";
 import type { Schedule } from "./schedule";
-import { drawSeedOptions, type SeedOptions } from "./seed-options";
+import { generateSeedOptions, type SeedOptions } from "./seed-options";
 import type { SimulatedMember } from "./simulated-member";
 import { SimulatedWitness } from "./simulated-witness";
 import type { SimulationReport } from "./simulation-report";
@@ -80,7 +80,7 @@ export class Simulation {
   ) {
     const time = this.#time;
     this.#prng = streamOf(seed, "afterwards");
-    this.#options = drawSeedOptions(seed);
+    this.#options = generateSeedOptions(seed);
     const { initialMembers, hasWitness, losesLogs } = this.#options;
     this.#faultsMs = hasWitness ? FAULTS_MS.witness : FAULTS_MS.usual;
     const stores = new SimulatedWitness(time, streamOf(seed, "stores"));
@@ -122,7 +122,7 @@ export class Simulation {
     const callers = participants.callers;
     this.schedule =
       schedule ??
-      drawSchedule(seed, {
+      generateSchedule(seed, {
         ...this.#options,
         voters: participants.initialMembers.length,
         endMs: this.#faultsMs,

@@ -35,7 +35,7 @@ async function targetOf(merges: readonly (readonly Step[])[]) {
       parts.push(await stream.writeSegment(revisions, ms));
       if (hasFull) stored.push(await stream.write(undefined));
     }
-    stored.push(await mergeBackups(repository, parts.filter(isInStream), stream.drawName()));
+    stored.push(await mergeBackups(repository, parts.filter(isInStream), stream.nextIdSuffix()));
     for (const part of parts) await repository.remove(part);
     pieces.push(...parts);
   }
@@ -112,7 +112,7 @@ describe("judgeTarget", () => {
   it("lists the target again if a backup is merged before its marks are read", async () => {
     const { stream, repository, stored, pieces } = await targetOf([steady(10), steady(10)]);
     jest.spyOn(repository, "find").mockImplementationOnce(async (backup) => {
-      await mergeBackups(repository, stored.slice(1).filter(isInStream), stream.drawName());
+      await mergeBackups(repository, stored.slice(1).filter(isInStream), stream.nextIdSuffix());
       for (const part of stored.slice(1)) await repository.remove(part);
       return await repository.find(backup);
     });

@@ -42,7 +42,7 @@ class Scene {
     for (const backup of catalog.covered) await catalog.remove(backup);
     await repository.tidy();
     for (let parts = planMerge(catalog.backups); parts.length > 0; parts = planMerge(catalog.backups))
-      catalog.add(await mergeBackups(repository, parts, stream.drawName()));
+      catalog.add(await mergeBackups(repository, parts, stream.nextIdSuffix()));
   }
 
   async names(prefix: string): Promise<string[]> {

@@ -106,7 +106,7 @@ it("loses no restorable point of a stream, wherever its agent is killed", async 
               parts.length > 0;
               parts = planMerge(catalog.backups)
             ) {
-              catalog.add(await mergeBackups(repository, parts, stream.drawName()));
+              catalog.add(await mergeBackups(repository, parts, stream.nextIdSuffix()));
             }
         } catch (error) {
           if (!(error instanceof Killed)) throw error;

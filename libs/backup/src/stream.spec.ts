@@ -21,7 +21,7 @@ async function build(pieces: number) {
   while (written.length < pieces) written.push(await stream.writeSegment());
   const listed = async () => (await repository.list()).manifests;
   const merge = async (parts = written): Promise<Manifest> => {
-    const merged = await mergeBackups(repository, parts.filter(isInStream), stream.drawName());
+    const merged = await mergeBackups(repository, parts.filter(isInStream), stream.nextIdSuffix());
     for (const part of parts) await repository.remove(part);
     return merged;
   };

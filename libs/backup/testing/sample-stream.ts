@@ -26,7 +26,7 @@ export class SampleStream {
     this.repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
   }
 
-  drawName(): string {
+  nextIdSuffix(): string {
     return (this.#suffixCount += 1).toString(16).padStart(8, "0");
   }
 
@@ -43,7 +43,7 @@ export class SampleStream {
       kind: since ? "incremental" : "full",
       createdAt: time,
       revision,
-      random: this.drawName(),
+      random: this.nextIdSuffix(),
       stream: { id: this.id, sinceIndex, pieces: 1 },
       sinceRevision: since?.revision ?? 0,
     });

@@ -73,7 +73,7 @@ export const REPLACED_AT = 5000;
 export const OFFLINE = { network: undefined };
 
 /** Matches the step in which a member stores a new random id, to ask the leader for admission. */
-export const DRAWS_NEW_ID = { kind: "write", record: { membership: { state: "joining", memberId: 77n } } };
+export const STORES_NEW_ID = { kind: "write", record: { membership: { state: "joining", memberId: 77n } } };
 
 const NO_PEER_RESPONDS: Partial<QueryResponses> = {
   serverInfos: [],
@@ -156,7 +156,7 @@ export function createStartInput(
     directory: { path: "dir", contents: "member", record: RUN, ...directory },
     responses: { ...NO_PEER_RESPONDS, ...(responses as Partial<QueryResponses>) },
     network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: [] },
-    drawn: { directoryId: "new", memberId: 77n, clusterId: { renamed: 20n, separated: 21n } },
+    randomIds: { directoryId: "new", memberId: 77n, clusterId: { renamed: 20n, separated: 21n } },
     met: [],
     takeover: undefined,
     elapsedMs: 0,

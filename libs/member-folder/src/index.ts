@@ -1,6 +1,6 @@
 export { hasData, storedCluster } from "./data-directory";
 export { StoredMemberError } from "./errors";
-export { drawClusterId, isSeparated } from "./ids/cluster-id";
+export { randomClusterId, isSeparated } from "./ids/cluster-id";
 export {
   foundedClusterId,
   type InitialMember,

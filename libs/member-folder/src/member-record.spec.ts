@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ACTIVE_RECORD, NO_RECORD, type Identity } from "@quorate/lifecycle";
-import { drawClusterId } from "./ids/cluster-id";
+import { randomClusterId } from "./ids/cluster-id";
 import { writeMember } from "./record/member-file";
 import { readMemberRecord, writeMemberRecord } from "./member-record";
 
@@ -32,7 +32,7 @@ describe("the record of a recovered member", () => {
   });
 
   it("is read from the files that have outlasted a quarantine", async () => {
-    const clusterId = drawClusterId(true);
+    const clusterId = randomClusterId(true);
     await writeMember(directory, identityIn(clusterId));
     writeFileSync(path(), '{"format":1,"formerIds":["a1"]}');
     expect(readMemberRecord(directory).lineage).toEqual({ clusterId, ancestors: [{ clusterId: 0xa1n }] });

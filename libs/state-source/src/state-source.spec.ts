@@ -53,7 +53,7 @@ function build(changes: Readonly<Record<number, Partial<NodeStatus> & { readonly
   const source = (clusterId?: bigint): StateSource =>
     new StateSource(
       { clusterId, bytesPerSecondMax: 1 << 20 },
-      { transport: network.connect("agent"), subjects: SUBJECTS, clock: time, drawTransfer: () => 7 },
+      { transport: network.connect("agent"), subjects: SUBJECTS, clock: time, randomTransferId: () => 7 },
     );
   /** Advances the time until `work` is done. */
   const settled = async <T>(work: Promise<T>): Promise<T> => {

@@ -46,7 +46,7 @@ export class StateSource {
       readonly subjects: Subjects;
       readonly clock: Clock;
       /** Returns 53 random bits. */
-      readonly drawTransfer: () => number;
+      readonly randomTransferId: () => number;
     },
   ) {}
 
@@ -98,7 +98,7 @@ export class StateSource {
     const reasons: string[] = [];
     let isBusy = false;
     for (const member of readableMembers(members, appliedIndex)) {
-      const transfer = this.dependencies.drawTransfer();
+      const transfer = this.dependencies.randomTransferId();
       const options = { ...TRANSFER_OPTIONS, bytesPerSecondMax, member: member.memberId, transfer, ...filter };
       const chunks = new StateChunks(options, this.dependencies);
       const response = await chunks.open();

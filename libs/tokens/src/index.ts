@@ -1,6 +1,6 @@
 export {
   callerOfToken,
-  drawTokenKey,
+  generateTokenKey,
   tokenOf,
   type TokenDependencies,
   type TokenProvider,

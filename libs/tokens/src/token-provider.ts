@@ -57,7 +57,7 @@ export interface TokenProvider {
 const TOKEN_KEY_BYTES = 32;
 
 /** Generates a random key for signing the tokens of a cluster, in hexadecimal. */
-export function drawTokenKey(): string {
+export function generateTokenKey(): string {
   return randomBytes(TOKEN_KEY_BYTES).toString("hex");
 }
 

@@ -138,7 +138,7 @@ export class MemoryNetwork {
           .toString(36)
           .padStart(7, "0"),
       ).join("");
-    return new DirectLink(link, direct, { clock, channels: this.#channels.of(link.name), drawSecret: randomSecret });
+    return new DirectLink(link, direct, { clock, channels: this.#channels.of(link.name), randomSecret });
   }
 
   #linksNamed(name: string): MemoryLink[] {

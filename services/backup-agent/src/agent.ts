@@ -69,8 +69,8 @@ export interface AgentDependencies extends Pick<VerificationDependencies, "resto
   readonly registry: MetricRegistry;
   readonly store: BlobStore;
   /** Returns this many random bytes in hex. */
-  readonly drawHex: (bytes: number) => string;
-  readonly drawTransfer: () => number;
+  readonly randomHex: (bytes: number) => string;
+  readonly randomTransferId: () => number;
 }
 
 const ANNOUNCE_MS = 1000;
@@ -112,7 +112,7 @@ export class BackupAgent {
     private readonly options: AgentOptions,
     private readonly dependencies: AgentDependencies,
   ) {
-    const { transport, subjects, clock, wall, logger, tracer, registry, store, drawHex } = dependencies;
+    const { transport, subjects, clock, wall, logger, tracer, registry, store, randomHex: drawHex } = dependencies;
     const { cluster, key, schedules, retention, lateAfterMs, bytesPerSecondMax, scratchDirectory } = options;
     this.#startedAt = wall.wallNow();
     this.#clockJumps = new ClockJumpDetector(dependencies);
@@ -147,7 +147,7 @@ export class BackupAgent {
       health: this.#health,
       timestamps: this.#timestamps,
       metrics: () => this.#metrics,
-      drawName: () => drawHex(4),
+      randomIdSuffix: () => drawHex(4),
     };
     const tracker = new HistoryTracker(shared);
     const merger = new SegmentMerger(shared);
@@ -169,7 +169,7 @@ export class BackupAgent {
         ? new ContinuousBackup({
             ...shared,
             writer,
-            drawStream: () => drawHex(8),
+            randomStreamId: () => drawHex(8),
             chainFault: () => evidence.chainFault,
           })
         : undefined;

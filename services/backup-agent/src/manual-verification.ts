@@ -4,7 +4,7 @@ import { systemClock } from "@quorate/base";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { MemberSource } from "./source/member-source";
-import { drawTransfer } from "./wiring";
+import { randomTransferId } from "./wiring";
 
 export interface ManualVerification {
   readonly hasPassed: boolean;
@@ -22,7 +22,7 @@ export async function recordVerification(
   { hasPassed, backups }: ManualVerification,
   { transport, subjects }: { readonly transport: Transport; readonly subjects: Subjects },
 ): Promise<void> {
-  const source = new MemberSource(undefined, { transport, subjects, clock: systemClock, drawTransfer });
+  const source = new MemberSource(undefined, { transport, subjects, clock: systemClock, randomTransferId });
   const { statuses } = await source.survey();
   const own = backups.findLast(({ clusterId }) => statuses.some((status) => status.clusterId === clusterId));
   if (own === undefined && backups.length > 0) return;

@@ -22,7 +22,7 @@ import { BackupEvents } from "./backup-events";
 import { SourceError } from "./source/backup-source";
 import { MemberSource } from "./source/member-source";
 import { systemWallClock } from "./wall-clock";
-import { drawTransfer } from "./wiring";
+import { randomTransferId } from "./wiring";
 
 export interface OneBackupOptions {
   readonly cluster: string;
@@ -52,7 +52,7 @@ export async function makeBackup(
     transport,
     subjects,
     clock: systemClock,
-    drawTransfer,
+    randomTransferId,
   });
   const events = new BackupEvents(randomBytes(4).toString("hex"), store.location, Date.now);
   const catalog = new BackupCatalog({ repository });
@@ -63,7 +63,7 @@ export async function makeBackup(
   const writer = new BackupWriter(cluster, {
     ...shared,
     wall: systemWallClock,
-    drawName: randomIdSuffix,
+    randomIdSuffix,
     timestampsUpTo: () => [],
   });
   const run = new BackupRun(

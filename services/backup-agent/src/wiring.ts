@@ -169,8 +169,8 @@ async function startForCluster(
       subjects,
       clock: systemClock,
       wall: systemWallClock,
-      drawHex: (bytes) => randomBytes(bytes).toString("hex"),
-      drawTransfer,
+      randomHex: (bytes) => randomBytes(bytes).toString("hex"),
+      randomTransferId,
     },
   );
   started.agent = agent;
@@ -205,6 +205,6 @@ async function tryTarget(store: DeferredBlobStore, cluster: string, choice: Encr
 }
 
 /** Returns a random id for one transfer of a member's state. */
-export function drawTransfer(): number {
+export function randomTransferId(): number {
   return randomInt(1, TRANSFER_ID_LIMIT);
 }

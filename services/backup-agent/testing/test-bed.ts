@@ -81,8 +81,8 @@ export class TestBed {
         store,
         transport: this.network.connect(name),
         registry: this.registry,
-        drawHex: (bytes) => (this.#idCounter += 1).toString(16).padStart(bytes * 2, "0"),
-        drawTransfer: () => (this.#idCounter += 1),
+        randomHex: (bytes) => (this.#idCounter += 1).toString(16).padStart(bytes * 2, "0"),
+        randomTransferId: () => (this.#idCounter += 1),
       },
     );
     agent.start();

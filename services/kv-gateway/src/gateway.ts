@@ -80,11 +80,11 @@ export interface GatewayDependencies {
   readonly tracer: Tracer;
   readonly logger?: TokenDependencies["logger"];
   /** Returns a random positive 63-bit lease id. */
-  readonly drawLeaseId: () => LeaseId;
+  readonly randomLeaseId: () => LeaseId;
   /** Returns 64 random bits, but never 0: the id of a new member or of a membership change. */
-  readonly drawId: () => bigint;
+  readonly randomId: () => bigint;
   /** Returns 32 random bytes in hexadecimal, with which gateways sign tokens. */
-  readonly drawTokenKey: () => string;
+  readonly randomTokenKey: () => string;
   /** Wall-clock time in milliseconds. */
   readonly wallClock: () => number;
   readonly startPasswordThread: () => Worker;
@@ -148,7 +148,7 @@ export class Gateway {
   #tokenSubscription: Subscription | undefined;
 
   constructor(options: GatewayOptions, dependencies: GatewayDependencies) {
-    const { subjects, clock, wallClock, tracer, drawId: randomId, drawLeaseId: randomLeaseId, drawTokenKey: randomTokenKey, audit } = dependencies;
+    const { subjects, clock, wallClock, tracer, randomId, randomLeaseId, randomTokenKey, audit } = dependencies;
     const { electionTimeoutMs, requestTimeoutMs, largeAnswerBytesMax: bytesMax } = options;
     this.#audit = audit;
     this.traces = new RequestTraces(options, tracer);
@@ -218,7 +218,7 @@ export class Gateway {
       view,
       tokens,
       passwords,
-      drawTokenKey: randomTokenKey,
+      randomTokenKey,
       attempts,
       limitReached,
     });
@@ -249,7 +249,7 @@ export class Gateway {
     const randomTransferId = (): number => Number(randomId() & BigInt(Number.MAX_SAFE_INTEGER));
     this.snapshots = new SnapshotApi(
       { directory: options.spoolDirectory },
-      { transport: dependencies.watchTransport, subjects, clock, queries, directory, tracker, drawTransfer: randomTransferId },
+      { transport: dependencies.watchTransport, subjects, clock, queries, directory, tracker, randomTransferId },
     );
     const readers = {
       linearizable,
@@ -272,7 +272,7 @@ export class Gateway {
       leaderState: routing.leaderState,
       serializable: routing.leaseLister,
       linearizable: users.linearizable,
-      drawLeaseId: randomLeaseId,
+      randomLeaseId,
     });
     // A stream may live longer than its caller's permission, so each renewal is checked.
     const guardedKeepAlive = guardedMethod("lease-keys", this.lease.keepAlive, this.login);

@@ -7,7 +7,7 @@ import type { ClusterIdentity } from "@quorate/lineage";
 import { incompleteRequests, LargeRequests, memoryBudget, NO_PRESSURE, processMemory } from "@quorate/memory";
 import { ClusterBinding, connectService, logRequestBug, reportPresence } from "@quorate/service";
 import { exportMetrics, MetricRegistry, type Logger, type Tracer } from "@quorate/telemetry";
-import { drawTokenKey } from "@quorate/tokens";
+import { generateTokenKey } from "@quorate/tokens";
 import { NO_LEASE, type LeaseId } from "@quorate/lease";
 import { otherClusterText, type OtherCluster } from "@quorate/lifecycle";
 import type { ShortWay, Transport } from "@quorate/transport";
@@ -175,9 +175,9 @@ async function startAudited(
       prng: seededPrng(randomBytes(6).readUIntBE(0, 6)),
       tracer,
       startPasswordThread: loadThread("password", logger),
-      drawLeaseId: randomLeaseId,
-      drawId: randomId,
-      drawTokenKey,
+      randomLeaseId,
+      randomId,
+      randomTokenKey: generateTokenKey,
       logger,
       wallClock: () => Date.now(),
       limitReached: limits.reached,

@@ -45,10 +45,10 @@ const OPTIONS: GatewayOptions = {
 };
 
 /** The id of every lease whose id the gateway chooses. */
-export const DRAWN_LEASE = 0x1ea5en as LeaseId;
+export const GENERATED_LEASE_ID = 0x1ea5en as LeaseId;
 
 /** New ids of members and membership changes start after this one. */
-export const DRAWN_BEFORE = 0xd0n;
+export const GENERATED_ID_BASE = 0xd0n;
 
 /** Returns a gateway without servers, in front of three scripted nodes. */
 export function testGateway(
@@ -56,7 +56,7 @@ export function testGateway(
   options: Partial<GatewayOptions> = {},
   tracer: Tracer = NO_TRACER,
 ): TestGateway {
-  let lastId = DRAWN_BEFORE;
+  let lastId = GENERATED_ID_BASE;
   const network = new MemoryNetwork({}, { ...time, prng: seededPrng(7) });
   const subjects = new Subjects(parseClusterName("c1"));
   const members = [memberId(1), memberId(2), memberId(3)] as const;
@@ -73,9 +73,9 @@ export function testGateway(
       subjects,
       tracer,
       clientMemory: new ClientMemory(),
-      drawLeaseId: () => DRAWN_LEASE,
-      drawId: () => (lastId += 1n),
-      drawTokenKey: () => "ab".repeat(32),
+      randomLeaseId: () => GENERATED_LEASE_ID,
+      randomId: () => (lastId += 1n),
+      randomTokenKey: () => "ab".repeat(32),
       startPasswordThread: () => {
         throw new Error("This gateway has no thread for passwords.");
       },

@@ -20,7 +20,7 @@ import {
   readRecord,
   quarantinedIn,
   LOG_DIRECTORY,
-  drawClusterId,
+  randomClusterId,
 } from "@quorate/member-folder";
 import { fatalBudget, memoryBudget } from "@quorate/memory";
 import { parseDurationMs } from "@quorate/options";
@@ -334,7 +334,7 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
 
 function createFailoverHooks({ host, restart }: NodeEnvironment): NonNullable<RaftNodeDependencies["failover"]> {
   return {
-    drawId: () => drawClusterId(true),
+    randomClusterId: () => randomClusterId(true),
     record: () => host.record(),
     storeProposals: (proposedFailovers) => host.write({ ...host.record(), proposedFailovers }),
     begin: async (intent) => {
@@ -512,7 +512,7 @@ function createNode(
     onCorrupt: (why) => corrupt({ part: "state", why }),
     witness: {
       open: (address) => openWitnessStore(address, (text) => logger.warn(text)),
-      drawName: () => randomBytes(16).toString("hex"),
+      randomName: () => randomBytes(16).toString("hex"),
     },
   });
 }

@@ -2,7 +2,7 @@ import { randomChance, randomInteger, type Prng } from "@quorate/base";
 
 import type { Change, Operation, OkOperation, StoreRequest, StoreResult, Version } from "./history";
 import { applyEffects, execute, stampedAt } from "./naive-contents";
-import { drawRequest, recordReads, type Mix } from "../workloads/random-request";
+import { randomRequest, recordReads, type Mix } from "../workloads/random-request";
 import { HistoryRecorder } from "./history-recorder";
 
 export interface RandomHistory {
@@ -48,7 +48,7 @@ export function randomHistory(
   const callNext = (client: number, seen: Map<string, Version | undefined>): void => {
     if (callCount === options.operations) return;
     callCount += 1;
-    const request = drawRequest(prng, options.mix, options.keys, { name: `${client}:${callCount}`, seen });
+    const request = randomRequest(prng, options.mix, options.keys, { name: `${client}:${callCount}`, seen });
     const recordOutcome = recorder.call(client, request);
     const scheduleNextCall = (): void => schedule(now + randomInteger(prng, 0, 8), () => callNext(client, seen));
     if (randomChance(prng, options.unknownChance)) {

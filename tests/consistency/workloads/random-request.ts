@@ -10,17 +10,17 @@ export type Mix = "register" | "txn" | "list-append";
 export type Seen = ReadonlyMap<string, Version | undefined>;
 
 /** The input for a random request: a name that makes its values unique, and what the client has last read. */
-export interface Drawn {
+export interface RequestContext {
   readonly name: string;
   readonly seen: Seen;
 }
 
 /** Returns a random next request for a client. */
-export function drawRequest(
+export function randomRequest(
   prng: Prng,
   mix: Mix,
   keys: readonly string[],
-  { name, seen }: Drawn,
+  { name, seen }: RequestContext,
 ): StoreRequest {
   if (mix === "list-append") return listRequest(prng, keys, name, seen);
   const key = randomPick(prng, keys);

@@ -5,7 +5,7 @@ import { randomPick, type Prng } from "@quorate/base";
 import { isOk, type Operation, type StoreRequest, type Version } from "../checkers/history";
 import type { HistoryRecorder } from "../checkers/history-recorder";
 import { eventually } from "../../harness/eventually";
-import { drawRequest, recordReads, type Mix } from "./random-request";
+import { randomRequest, recordReads, type Mix } from "./random-request";
 import type { StoreClient } from "./store-client";
 
 export interface LoadOptions {
@@ -113,7 +113,7 @@ export class RecordedLoad {
     const seen = new Map<string, Version | undefined>();
     for (let count = 0; !this.#stopped; count += 1) {
       const name = `${client}:${count}`;
-      const request = drawRequest(prng, this.options.mix, this.#keys, { name, seen });
+      const request = randomRequest(prng, this.options.mix, this.#keys, { name, seen });
       const { everyMs = 0 } = this.options;
       if (everyMs > 0) await pause(everyMs);
       if (await this.#call(client, store, request, seen)) continue;

@@ -7,7 +7,7 @@ import type { World } from "./world";
 
 export type Accident = (world: World<Site>, site: Site) => void | Promise<void>;
 
-export function drawSettings({ prng }: World<Site>): AgentSettings {
+export function randomSettings({ prng }: World<Site>): AgentSettings {
   const pick = (...counts: number[]): number => randomPick(prng, counts);
   return {
     isContinuous: randomChance(prng, 0.4),
@@ -51,7 +51,7 @@ export const AGENT_ACCIDENTS = {
   },
   "another agent starts": (_, site) => void (site.agents.size < 2 && site.startAgent()),
   "the agents get other settings": (world, site) => {
-    site.settings = drawSettings(world);
+    site.settings = randomSettings(world);
     world.trace(`${site.name} has`, site.settings);
     restartAgents(site);
   },

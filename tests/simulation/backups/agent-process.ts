@@ -41,7 +41,7 @@ export class AgentProcess implements AgentView {
     readonly isUnrelated: boolean,
   ) {
     const { time, prng, observer } = world;
-    const name = `${site.name}-agent${world.draw()}`;
+    const name = `${site.name}-agent${world.nextId()}`;
     this.name = name;
     this.settings = site.settings;
     const { isContinuous, fullSeconds, incrementalSeconds, verifySeconds, retention } = this.settings;
@@ -52,7 +52,7 @@ export class AgentProcess implements AgentView {
     this.access = new TargetAccess({
       clock,
       target: () => site.belowMount ?? world.target,
-      drawDelayMs: () => randomInteger(prng, 0, world.requestMsMax),
+      randomDelayMs: () => randomInteger(prng, 0, world.requestMsMax),
       survives: () => this.#survivesStep(),
       wrote: (blob) => void (site.belowMount ?? observer.wrote(this, blob)),
       refusedWrite: () => observer.refusedWrite(this),
@@ -64,7 +64,7 @@ export class AgentProcess implements AgentView {
     const verify = verifySeconds === 0 ? never : every(verifySeconds);
     const host = `${site.name}-machine${machine}`;
     const randomHex = (bytes: number): string =>
-      (Math.imul(world.draw(), 0x9e3779b1) >>> 0).toString(16).padStart(bytes * 2, "0");
+      (Math.imul(world.nextId(), 0x9e3779b1) >>> 0).toString(16).padStart(bytes * 2, "0");
     this.id = randomHex(8);
     const unused = [this.id]; // the first random value that an agent requests is its id
     this.#agent = new BackupAgent(
@@ -86,8 +86,8 @@ export class AgentProcess implements AgentView {
         ...{ transport: site.network.connect(name), registry: new MetricRegistry() },
         wall: { wallNow: () => site.date() },
         restore: (request) => scratchRestore(world, request),
-        drawHex: (bytes) => unused.pop() ?? randomHex(bytes),
-        drawTransfer: () => world.draw(),
+        randomHex: (bytes) => unused.pop() ?? randomHex(bytes),
+        randomTransferId: () => world.nextId(),
       },
     );
     this.#agent.start();

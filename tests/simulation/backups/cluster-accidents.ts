@@ -2,7 +2,7 @@
 import { highestRevisionIn, originOf } from "@quorate/backup";
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { ANCESTORS_MAX, isSameCluster, type Lineage } from "@quorate/lineage";
-import { drawSettings, type Accident } from "./agent-accidents";
+import { randomSettings, type Accident } from "./agent-accidents";
 import { jump } from "./jump-checks";
 import { Operator } from "./operator";
 import { Site } from "./site";
@@ -13,18 +13,18 @@ import type { World } from "./world";
 const SITES_MAX = 3;
 
 export function foundCluster(world: World<Site>, clusterId = reuseOrCreateClusterId(world, undefined)): void {
-  const timeline = beginTimeline(world, "founded", { clusterId, mark: world.draw(), ancestors: [] });
+  const timeline = beginTimeline(world, "founded", { clusterId, mark: world.nextId(), ancestors: [] });
   writeBurst(world, timeline);
   addSite(world, timeline);
 }
 
 /** Returns the cluster id of `other` if it can be repeated, and otherwise a new one. Flags can repeat a cluster id, but not the random id of a recovery, which therefore has no nonce. */
 function reuseOrCreateClusterId(world: World<Site>, other: Lineage | undefined): bigint {
-  return other?.mark === undefined ? BigInt(0xc00 + world.draw()) : other.clusterId;
+  return other?.mark === undefined ? BigInt(0xc00 + world.nextId()) : other.clusterId;
 }
 
 function beginTimeline(world: World<Site>, how: string, lineage: Lineage, source?: State): Life {
-  const timeline = new Life(`life${world.draw()}`, lineage, source, () => world.date());
+  const timeline = new Life(`life${world.nextId()}`, lineage, source, () => world.date());
   const from =
     source && ` from ${source.life.name} at revision ${source.last.revision}, index ${source.index}`;
   world.trace(
@@ -36,7 +36,7 @@ function beginTimeline(world: World<Site>, how: string, lineage: Lineage, source
 
 function addSite(world: World<Site>, timeline: Life): void {
   if (world.sites.size === SITES_MAX) retire(world, randomPick(world.prng, [...world.sites]));
-  const site = new Site(world, timeline, drawSettings(world));
+  const site = new Site(world, timeline, randomSettings(world));
   world.trace(`${site.name} runs ${timeline.name}`, site.settings);
   world.sites.add(site);
   site.startAgent();
@@ -134,7 +134,7 @@ export const CLUSTER_ACCIDENTS = {
   "a cluster is shut down": (world, site) => void (world.sites.size > 1 && retire(world, site)),
   "the disk is emptied": (world, site) => {
     const clusterId = reuseOrCreateClusterId(world, site.life.lineage);
-    replaceData(world, site, beginTimeline(world, "founded", { clusterId, mark: world.draw(), ancestors: [] }));
+    replaceData(world, site, beginTimeline(world, "founded", { clusterId, mark: world.nextId(), ancestors: [] }));
   },
   "the data are rolled back": (world, site) => {
     const lost = site.life.state.last.revision;
@@ -188,7 +188,7 @@ export const CLUSTER_ACCIDENTS = {
     const origin = { ...originOf(plan), ...(hasJumped && { hasJumped }) };
     const compactRevision = Math.min(state.compactRevision, last.revision);
     const source = { life: state.life, last, access, index: plan.point.index, compactRevision };
-    const timeline = beginTimeline(world, "restored", { clusterId, mark: world.draw(), ancestors: [], origin }, source);
+    const timeline = beginTimeline(world, "restored", { clusterId, mark: world.nextId(), ancestors: [], origin }, source);
     if (hasJumped)
       world.write(timeline, jump(world, site, source, highestRevisionIn(contents.manifests)) - last.revision);
     if (randomChance(prng, 0.5)) addSite(world, timeline);

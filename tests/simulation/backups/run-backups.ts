@@ -6,7 +6,7 @@ import { CLUSTER_ACCIDENTS, foundCluster } from "./cluster-accidents";
 import { Observer } from "./observer";
 import { Operator } from "./operator";
 import { checkRestores } from "./restore-checks";
-import { DIRECTORY_ACCIDENTS, drawKey, KEY_ACCIDENTS } from "./setup-accidents";
+import { DIRECTORY_ACCIDENTS, createKey, KEY_ACCIDENTS } from "./setup-accidents";
 import type { Site } from "./site";
 import { checkStatus } from "./status-checks";
 import { TARGET_ACCIDENTS } from "./target-accidents";
@@ -56,7 +56,7 @@ export async function runBackups(seed: number, { focus, trace }: RunOptions = {}
   const kinds =
     focus ?? Array.from({ length: randomPick(prng, [2, 3, 3, 5, 10]) }, () => randomPick(prng, all));
   if (kinds.some((kind) => kind in DIRECTORY_ACCIDENTS)) world.address = "/mnt/backups";
-  if (randomChance(prng, kinds.some((kind) => kind in KEY_ACCIDENTS) ? 0.8 : 0.2)) world.key = drawKey(world);
+  if (randomChance(prng, kinds.some((kind) => kind in KEY_ACCIDENTS) ? 0.8 : 0.2)) world.key = createKey(world);
   foundCluster(world);
   await advanceWithChecks(world, 30 * SECOND);
   for (let step = 0; step < STEPS_PER_ACCIDENT_KIND * Math.max(2, kinds.length); step += 1) {

@@ -10,8 +10,8 @@ import type { World } from "./world";
 /** A backup that was in progress when the network share was unmounted ends within this time. */
 const IN_PROGRESS_MS = 10 * SECOND;
 
-export function drawKey(world: World, former: readonly BackupKey[] = []): BackupKey {
-  return new BackupKey(Buffer.from(`${world.draw()}`.padStart(32)), former);
+export function createKey(world: World, former: readonly BackupKey[] = []): BackupKey {
+  return new BackupKey(Buffer.from(`${world.nextId()}`.padStart(32)), former);
 }
 
 /** Returns an accident that gives the agents a new key. If there was no key, it turns encryption on. */
@@ -19,7 +19,7 @@ function rotate(keepsFormer: boolean): Accident {
   return (world) => {
     const { target, key: old } = world;
     const former = old !== undefined && keepsFormer ? old.ids.map((id) => old.withId(id)!) : [];
-    const key = drawKey(world, former);
+    const key = createKey(world, former);
     world.key = key;
     world.formerMeans.push({ target, key: old });
     if (former.length === 0) world.corruptAt = world.time.now();

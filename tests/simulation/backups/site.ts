@@ -64,7 +64,7 @@ export class Site implements MemberViews, SiteView {
     public settings: AgentSettings,
   ) {
     const { time, prng } = world;
-    this.name = `site${world.draw()}`;
+    this.name = `site${world.nextId()}`;
     this.network = new MemoryNetwork({}, { clock: time, scheduler: time, prng });
     this.members = randomPick(
       prng,
@@ -166,7 +166,7 @@ export class Site implements MemberViews, SiteView {
   /** Requests a backup, as `quorate backup now` does. */
   requestBackup(full: boolean, beginAnew = false): void {
     const request = utf8(JSON.stringify({ full, beginAnew }));
-    const reply = `backup-now.${this.world.draw()}`;
+    const reply = `backup-now.${this.world.nextId()}`;
     const { state } = this.life;
     this.isBeginningAnew ||= beginAnew;
     this.#client.subscribe(reply, ({ payload }) => {

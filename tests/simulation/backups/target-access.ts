@@ -9,7 +9,7 @@ export interface TargetAccessDependencies {
   readonly target: () => Target;
   /** Its timers end with the process. */
   readonly clock: Clock;
-  readonly drawDelayMs: () => number;
+  readonly randomDelayMs: () => number;
   /** Called before and after each effect. False: the process was killed. */
   readonly survives: () => boolean;
   readonly wrote: (name: string) => void;
@@ -90,7 +90,7 @@ export class TargetAccess implements BlobStore {
   async [Symbol.asyncDispose](): Promise<void> {}
 
   async #request<T>(effect: () => T): Promise<T> {
-    const { target, clock, drawDelayMs: randomDelayMs, survives } = this.dependencies;
+    const { target, clock, randomDelayMs, survives } = this.dependencies;
     await pause(randomDelayMs(), clock);
     const request = { at: clock.now() };
     while (target().outage?.hangs === true && clock.now() - request.at < RETRY_WINDOW_MS) {

@@ -73,7 +73,7 @@ export class World<Site extends SiteView = SiteView> {
   }
 
   /** Returns the next number of a counter, for unique names and ids. */
-  draw(): number {
+  nextId(): number {
     return (this.#lastId += 1);
   }
 
@@ -99,7 +99,7 @@ export class World<Site extends SiteView = SiteView> {
   /** Changes users or a quota. */
   changeAccess(timeline: Life): void {
     timeline.apply({
-      access: { ...timeline.state.access, [randomPick(this.prng, ["users", "quota"])]: this.draw() },
+      access: { ...timeline.state.access, [randomPick(this.prng, ["users", "quota"])]: this.nextId() },
     });
   }
 

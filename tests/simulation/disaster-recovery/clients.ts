@@ -99,7 +99,7 @@ export class Clients {
       void (outcome.kind === "ok" && Object.assign(client, change));
     const key = utf8("lock");
     if (lease === undefined) {
-      const id = this.world.drawId() as LeaseId;
+      const id = this.world.randomId() as LeaseId;
       const bytes = encodeLeaseGrantRequest({ id, ttlSeconds: 30 });
       gateway.write({ kind: "lease-grant", bytes }, updateOnSuccess({ lease: id }));
     } else if (hasLock === true)

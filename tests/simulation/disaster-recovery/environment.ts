@@ -51,7 +51,7 @@ export class Environment {
     return START_DATE + Math.floor(ms);
   }
 
-  drawId(): bigint {
+  randomId(): bigint {
     return BigInt(this.prng.next()) + 1n;
   }
 

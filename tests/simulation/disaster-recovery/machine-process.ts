@@ -4,7 +4,7 @@ import {
   withRecoveryIntent,
   storedRecoveryIntent,
   type QueryResponses,
-  type Drawn,
+  type RandomIds,
   type DiskState,
   type MemberRecord,
   type Question,
@@ -145,7 +145,7 @@ export class MachineProcess extends NodeHost {
         repairUntil:
           (awaitedRecovery(lineage, endOf(log.start).at) as EntryId | undefined) ?? decision.promised?.at,
         failover: {
-          drawId: () => world.drawId(),
+          randomClusterId: () => world.randomId(),
           record: () => this.record(),
           storeProposals: (proposedFailovers) => this.write({ ...this.record(), proposedFailovers }),
           begin: async (order) => {
@@ -179,8 +179,8 @@ export class MachineProcess extends NodeHost {
     };
   }
 
-  override draw(): Drawn {
-    const id = this.machine.world.drawId();
+  override generateRandomValues(): RandomIds {
+    const id = this.machine.world.randomId();
     return { directoryId: `d${id}`, memberId: id, clusterId: { renamed: id, separated: id } };
   }
 

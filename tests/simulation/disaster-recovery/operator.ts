@@ -197,7 +197,7 @@ export class Operator {
     const reached = this.#reachableCopies(machine).filter(({ clusterId }) => clusterId === chosen.lineage.clusterId);
     this.#confirm(lossLines(plan.losses), reached, otherSide && this.#abandonedSide(otherSide, chosen.lineage));
     this.source = machine;
-    return createInPlaceIntent(plan, world.drawId(), world.now);
+    return createInPlaceIntent(plan, world.randomId(), world.now);
   }
 
   /** Surveys the members. A running raft-node reports only on its own cluster. For a stopped one, the command queries each listed member through the brokers. */

@@ -9,7 +9,7 @@ import {
   storedRecoveryIntent,
   withoutRecoveryIntent,
   type QueryResponses,
-  type Drawn,
+  type RandomIds,
   type Flags,
   type DiskState,
   type MemberList,
@@ -117,7 +117,7 @@ export class StartHost implements LifecycleHost {
     };
   }
 
-  draw(): Drawn {
+  generateRandomValues(): RandomIds {
     const id = this.machine.world.nextId();
     return { directoryId: `d${id}`, memberId: id, clusterId: { renamed: 2n * id, separated: 2n * id + 1n } };
   }

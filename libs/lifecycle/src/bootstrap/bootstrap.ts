@@ -9,7 +9,7 @@ import { checkTarget } from "./backup-target";
 
 /** Decides for an initial member with an empty directory. It begins a cluster only if every initial member is empty, and there is no sign of an earlier one. */
 export function bootstrap(input: StartInput): Step {
-  const { flags, directory, responses, drawn: randomIds } = input;
+  const { flags, directory, responses, randomIds } = input;
   const { record } = directory;
   const { directoryId, agreement } = record;
   const self = flags.givenIds?.memberId ?? flags.initialMembers.find(({ name }) => name === flags.name)!.id;

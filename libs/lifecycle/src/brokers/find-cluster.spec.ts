@@ -1,7 +1,7 @@
 import {
   advised,
   queryStep,
-  DRAWS_NEW_ID,
+  STORES_NEW_ID,
   EMPTY,
   emptyWith,
   createStartInput,
@@ -180,10 +180,10 @@ describe("a member with --join", () => {
       code: "join-unanswered",
       ...says(/within 5 s/),
     });
-    expect(next(flags, EMPTY, { notices: [FOLLOWER] })).toMatchObject(DRAWS_NEW_ID);
+    expect(next(flags, EMPTY, { notices: [FOLLOWER] })).toMatchObject(STORES_NEW_ID);
     const joining = emptyWith({ membership: JOINING });
     expect(next(flags, joining, {}, { elapsedMs: 5000 }).kind).toBe("wait");
-    expect(next({ ...flags, hasOwnBroker: true }, EMPTY)).toMatchObject(DRAWS_NEW_ID);
+    expect(next({ ...flags, hasOwnBroker: true }, EMPTY)).toMatchObject(STORES_NEW_ID);
   });
 
   it("does not join as a raft-node under the name of a member that runs", () => {

@@ -20,7 +20,7 @@ export interface StartInput {
   readonly elapsedMs: number;
   /** Milliseconds since the process connected to `network`. Its broker has seen incoming connections only since then. */
   readonly connectedMs: number;
-  readonly drawn: Drawn;
+  readonly randomIds: RandomIds;
 }
 
 /** The brokers through which a member talks to its peers. */
@@ -48,7 +48,7 @@ export type TakeoverOutcome =
   | { readonly kind: "renamed"; readonly cluster: string; readonly gaveUpPreferredName: boolean };
 
 /** Random ids that a decision may use. The host generates new ones after each change of the record. */
-export interface Drawn {
+export interface RandomIds {
   readonly directoryId: string;
   readonly memberId: bigint;
   /** Ids for a forced cluster: `renamed` if it gets a new name, and `separated` if it keeps its name, so that its brokers must differ from those of its former members. */

@@ -2,7 +2,7 @@ import {
   ADMITTED,
   advised,
   queryStep,
-  DRAWS_NEW_ID,
+  STORES_NEW_ID,
   EMPTY,
   emptyWith,
   createStartInput,
@@ -112,7 +112,7 @@ describe("a member that asks for admission", () => {
   });
 
   it("gives up a granted id with its directory, because it may have voted under it", () => {
-    expect(next({}, emptyWith({ membership: ADMITTED, directoryId: undefined }))).toMatchObject(DRAWS_NEW_ID);
+    expect(next({}, emptyWith({ membership: ADMITTED, directoryId: undefined }))).toMatchObject(STORES_NEW_ID);
     expect(next({}, emptyWith({ membership: JOINING, directoryId: undefined })).kind).toBe("wait");
   });
 

@@ -27,7 +27,7 @@ export function hasLeftFormerId({ directory: { hasQuarantined, record } }: Start
  * @param clusterId The cluster in which a member has run in this directory.
  */
 export function joinUnderNewId(input: StartInput, clusterId = input.flags.givenIds?.clusterId): Step {
-  const { directory, drawn: randomIds } = input;
+  const { directory, randomIds } = input;
   const { record } = directory;
   const id = findStoredId(input);
   if (id === undefined)

@@ -41,7 +41,7 @@ export function firstRun(input: StartInput, ids: Ids, idSource: "admitted" | "li
 }
 
 function storeIdentity(input: StartInput, ids: Ids, isAdmitted: boolean): Step {
-  const { flags, directory, responses, network, drawn: randomIds } = input;
+  const { flags, directory, responses, network, randomIds } = input;
   const { record } = directory;
   const { memberId, clusterId } = ids;
   const { hasRun = false, peers = [] } = record.identity ?? {};

@@ -2,7 +2,7 @@ import { peerResponses, begunWith, EMPTY_RESPONSE, initialMemberStep } from "../
 import {
   advised,
   queryStep,
-  DRAWS_NEW_ID,
+  STORES_NEW_ID,
   EMPTY,
   FOLLOWER,
   joinsAs,
@@ -85,7 +85,7 @@ describe("an empty initial member", () => {
     const lost = peerResponses(begunWith("lost"), begunWith("lost", { hasLeader: false }));
     const healing = { ...RAFT_NODE, autoHeal: true };
     expect(initialMemberStep({ ...lost, notices: [FOLLOWER] }, healing)).toHaveProperty("kind", "wait");
-    expect(initialMemberStep({ ...lost, notices: [FOLLOWER, LEADER] }, healing)).toMatchObject(DRAWS_NEW_ID);
+    expect(initialMemberStep({ ...lost, notices: [FOLLOWER, LEADER] }, healing)).toMatchObject(STORES_NEW_ID);
     const led = peerResponses(begunWith("lost"), begunWith("lost", { hasLeader: true }));
     expect(initialMemberStep(led, RAFT_NODE)).toMatchObject({
       reason: { kind: "has-run-before", memberId: 1n },

@@ -2,7 +2,7 @@ import { roleOfLearnerFlag } from "@quorate/quorum";
 import {
   advised,
   queryStep,
-  DRAWS_NEW_ID,
+  STORES_NEW_ID,
   EMPTY,
   emptyWith,
   FLAGS,
@@ -96,9 +96,9 @@ describe("an empty member that a person has added", () => {
       reason: { kind: "not-listed" },
       ...says(/no member has the peer URL http:..m1/),
     });
-    expect(next({ ...added, autoHeal: true }, EMPTY, { members })).toMatchObject(DRAWS_NEW_ID);
+    expect(next({ ...added, autoHeal: true }, EMPTY, { members })).toMatchObject(STORES_NEW_ID);
     const notices = [{ ...LEADER, lineage: { ...LINEAGE, ancestors: [{ clusterId: 3n }] } }];
-    expect(next(added, EMPTY, { members, notices })).toMatchObject(DRAWS_NEW_ID);
+    expect(next(added, EMPTY, { members, notices })).toMatchObject(STORES_NEW_ID);
     const network = { cluster: "c", brokerCluster: "c~9", ancestors: [], peers: [] };
     expect(next(added, EMPTY, { members, notices: [LEADER] }, { network }).kind).toBe("refuse");
   });
@@ -143,7 +143,7 @@ describe("an empty member that a person has added", () => {
 
     it.each([
       [undefined, queryStep("dryRun", { request: { id: 77n, requestedRole: "return", clusterId: 8n } })],
-      [{ kind: "granted" }, DRAWS_NEW_ID],
+      [{ kind: "granted" }, STORES_NEW_ID],
       [{ kind: "refused" }, joinsAs(1n)],
       [{ kind: "expired" }, joinsAs(1n)],
     ])("with --auto-heal asks the leader whether it has had a later id: %j", (dryRun, expected) => {

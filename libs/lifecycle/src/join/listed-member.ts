@@ -33,7 +33,7 @@ function joinByPeerUrls(input: StartInput): Step {
 
 /** Joins a raft-node that knows its ids, after asking its peers whether it has run before. */
 function joinById(input: StartInput, { memberId, clusterId }: Pick<Identity, "memberId" | "clusterId">): Step {
-  const { flags, directory, responses, drawn: randomIds } = input;
+  const { flags, directory, responses, randomIds } = input;
   const { notices, past: runHistory } = responses;
   const keepId = (): Step => firstRun(input, { memberId, clusterId, origin: "joined" });
   // An interrupted first start resumes, unless the member has since run in another directory, such as the mount point of this one.

@@ -39,7 +39,7 @@ export function healUnfitData(input: StartInput, identity: Identity): Step | und
 
 /** Quarantines the log once the leader would admit its member under a new id. Until then it stays in place, because a cluster without a majority may still need it. */
 function quarantineLog(input: StartInput, identity: Identity, dataProblem: Unfitness): Step {
-  const { flags, directory, responses, drawn: randomIds, network } = input;
+  const { flags, directory, responses, randomIds, network } = input;
   const { corruption, record } = directory;
   const retiredId = dataProblem.kind === "retired" ? identity.memberId : undefined;
   const request = {

@@ -14,7 +14,7 @@ export function quarantineReplacedData(input: StartInput, retirement: Retired): 
   const searchStep = findClusterToRejoin(input);
   if (searchStep !== undefined) return searchStep;
   const outcome = requestAdmission(input, "dryRun", {
-    id: input.drawn.memberId,
+    id: input.randomIds.memberId,
     requestedRole: requestedRoleOf(input),
   });
   if (outcome.kind === "pending") return outcome.step;

@@ -125,7 +125,7 @@ describe("--force-new-cluster on a raft-node", () => {
         { ...RAFT_NODE, ...force },
         { anchor: { memberId: 1n, clusterId: 3n } },
         {},
-        { drawn: { directoryId } as never },
+        { randomIds: { directoryId } as never },
       );
     expect(drawing("a")).toMatchObject({ lineage: { ancestors: [] }, warnings: [] });
     expect(drawing("a")).not.toEqual(drawing("b"));

@@ -53,7 +53,7 @@ function isLeftOver({ flags, directory: { record } }: StartInput, identity: Iden
 }
 
 /** Forces a new cluster whose id comes from `--cluster-id`. The raft-node's log shows whether that is done already. */
-function forceToExplicitId({ directory, drawn: randomIds }: StartInput, identity: Identity): Step {
+function forceToExplicitId({ directory, randomIds }: StartInput, identity: Identity): Step {
   const { clusterId, memberId } = identity;
   // If the flags stay and an older disk comes back, it is forced to the same cluster id again. A random lineage mark tells the two clusters apart.
   const mark = deriveLineageMark(new Map([[memberId, randomIds.directoryId]]));
@@ -64,7 +64,7 @@ function forceToExplicitId({ directory, drawn: randomIds }: StartInput, identity
 
 /** Stores a random id for the forced cluster. The former cluster doesn't become an ancestor: nobody has told its members to yield, so they may keep running. */
 function storeNewClusterId(
-  { flags, directory: { record }, responses: { voters }, drawn: randomIds }: StartInput,
+  { flags, directory: { record }, responses: { voters }, randomIds }: StartInput,
   identity: Identity,
 ): Step {
   const token = flags.givenCluster;

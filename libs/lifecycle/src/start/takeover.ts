@@ -7,7 +7,7 @@ import { ask, write, type Step } from "../step";
 
 /** Decides for the first start on data that etcd has left. The member's ids come from those data. */
 export function decideTakeover(input: StartInput, etcd: NonNullable<DiskState["etcd"]>): Step {
-  const { flags, takeover, drawn: randomIds } = input;
+  const { flags, takeover, randomIds } = input;
   const { memberId, clusterId } = etcd;
   // The takeover has left this member without data, so it gets them from the leader.
   if (takeover?.kind === "done") return firstRun(input, { memberId, clusterId, origin: "joined" });

@@ -2,7 +2,7 @@ import { AFTER_FAILOVER, FAILED_OVER, FOLLOWER_INTENT } from "../../testing/reco
 import {
   advised,
   dataUpTo,
-  DRAWS_NEW_ID,
+  STORES_NEW_ID,
   emptyWith,
   serverInfo,
   IDENTITY,
@@ -114,7 +114,7 @@ describe("healing", () => {
   it("replaces a member whose directory is empty, unless it was the only one", () => {
     // The identity is stored beside the directory, and outlasts it.
     const emptied = { contents: "empty", record: { ...NO_RECORD, identity: IDENTITY } } as const;
-    expect(next({ autoHeal: true }, emptied)).toMatchObject(DRAWS_NEW_ID);
+    expect(next({ autoHeal: true }, emptied)).toMatchObject(STORES_NEW_ID);
     expect(next({ autoHeal: true }, emptied, {}, OFFLINE).kind).toBe("connect");
     expect(next({ autoHeal: true }, emptyWith({ identity: { ...IDENTITY, peers: [] } })).kind).toBe("refuse");
     expect(next({}, { ...emptied, hasQuarantined: true }).kind).toBe("write");

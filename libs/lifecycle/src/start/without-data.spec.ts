@@ -1,7 +1,7 @@
 import {
   advised,
   AGREEMENT,
-  DRAWS_NEW_ID,
+  STORES_NEW_ID,
   EMPTY,
   emptyWith,
   IDENTITY,
@@ -51,13 +51,13 @@ describe("a first start", () => {
       reason: { kind: "empty-but-existing" },
       ...says(/must not come back under its id/),
     });
-    expect(next(existing, { ...UNUSED, hasQuarantined: true })).toMatchObject(DRAWS_NEW_ID);
+    expect(next(existing, { ...UNUSED, hasQuarantined: true })).toMatchObject(STORES_NEW_ID);
     expect(next(existing, EMPTY)).toHaveProperty("record.agreement");
-    expect(next(healing, UNUSED)).toMatchObject(DRAWS_NEW_ID);
+    expect(next(healing, UNUSED)).toMatchObject(STORES_NEW_ID);
     expect(next(healing, emptyWith({ agreement: AGREEMENT }))).toHaveProperty("record.identity.memberId", 1n);
     const identity = { ...IDENTITY, hasRun: false, origin: "joined" } as const;
     expect(next(healing, emptyWith({ identity }))).toMatchObject(joinsAs(1n));
-    expect(next(healing, emptyWith({ identity: { ...identity, memberId: 4n } }))).toMatchObject(DRAWS_NEW_ID);
+    expect(next(healing, emptyWith({ identity: { ...identity, memberId: 4n } }))).toMatchObject(STORES_NEW_ID);
   });
 
   it("begins no cluster where data were quarantined", () => {

@@ -12,7 +12,7 @@ import { hexId } from "@quorate/base";
  *
  * @param keepsName The former cluster has the same name.
  */
-export function drawClusterId(keepsName: boolean): bigint {
+export function randomClusterId(keepsName: boolean): bigint {
   const id = randomBytes(8).readBigUInt64BE();
   return keepsName ? withChecksum(id) : id;
 }

@@ -39,7 +39,7 @@ export interface FaultMix {
   readonly isReckless: boolean;
 }
 
-export function drawFaultMix(prng: Prng): FaultMix {
+export function randomFaultMix(prng: Prng): FaultMix {
   const sometimes = (chance: number, max: number): number =>
     randomChance(prng, chance) ? (max * randomInteger(prng, 1, 100)) / 100 : 0;
   return {
@@ -67,7 +67,7 @@ export function drawFaultMix(prng: Prng): FaultMix {
 }
 
 /** Picks the members: voters and learners of the first configuration, and members that only a change can add. */
-export function drawMembers(
+export function randomMembers(
   prng: Prng,
   mix: FaultMix,
   witnessKey?: string,
@@ -87,7 +87,7 @@ export function drawMembers(
 }
 
 /** Picks random limits that are mostly small enough to be reached. */
-export function drawLimits(prng: Prng): Omit<RaftOptions, "memberId"> & { readonly tailMax: number } {
+export function randomRaftLimits(prng: Prng): Omit<RaftOptions, "memberId"> & { readonly tailMax: number } {
   return {
     ...RAFT_DEFAULTS,
     electionTimeoutTicks: randomInteger(prng, 3, 8),

@@ -16,7 +16,7 @@ import { describeConfiguration, nameOf } from "../describe";
 import { SafetyChecker } from "../safety-checker";
 import { SimulatedMember } from "../simulated-member";
 import { WitnessStore } from "../witness-store";
-import { drawFaultMix, drawLimits, drawMembers, type FaultMix } from "./fault-mix";
+import { randomFaultMix, randomRaftLimits, randomMembers, type FaultMix } from "./fault-mix";
 import { OccurrenceCount } from "./occurrence";
 import { RandomCrashes } from "./random-crashes";
 import { type InTransit, RandomNetwork } from "./random-network";
@@ -44,7 +44,7 @@ export class RandomCluster {
   readonly operator: RandomOperator;
   readonly witness: RandomWitness | undefined;
   readonly claims: Claims<MemberId> | undefined;
-  readonly limits: ReturnType<typeof drawLimits>;
+  readonly limits: ReturnType<typeof randomRaftLimits>;
   /** The step until which a process is paused or a disk is stalled. */
   readonly #pausedUntil = new Map<MemberId, number>();
   readonly #stalledUntil = new Map<MemberId, number>();
@@ -59,9 +59,9 @@ export class RandomCluster {
     const store = hasWitness ? new WitnessStore() : undefined;
     this.claims = store?.claims;
     this.prng = seededPrng(seed);
-    this.mix = drawFaultMix(this.prng);
-    const { ids, configuration } = drawMembers(this.prng, this.mix, store?.create());
-    this.limits = drawLimits(this.prng);
+    this.mix = randomFaultMix(this.prng);
+    const { ids, configuration } = randomMembers(this.prng, this.mix, store?.create());
+    this.limits = randomRaftLimits(this.prng);
     this.network = new RandomNetwork(this.mix, { prng: this.prng });
     this.checker = new SafetyChecker(configuration, this.claims);
     this.crashes = new RandomCrashes(this);

@@ -70,7 +70,7 @@ function createDirectConnections(options: TcpChannelsOptions, cannotListen: (err
         admit: (socket) => PROCESS_FILES.admit(socket, "monitoring"),
       }),
       clock: systemClock,
-      drawSecret: () => randomBytes(SECRET_BYTES).toString("base64url"),
+      randomSecret: () => randomBytes(SECRET_BYTES).toString("base64url"),
     },
   );
 }

@@ -34,7 +34,7 @@ class TestProcess {
       {
         clock: this.time,
         channels: this.#channels.of(name),
-        drawSecret: () => `secret-of-this-test-${(this.#secrets += 1)}`,
+        randomSecret: () => `secret-of-this-test-${(this.#secrets += 1)}`,
       },
     );
     return this.network.connect(name, withinCluster(scope, isNode, direct));

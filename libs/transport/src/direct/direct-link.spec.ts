@@ -117,7 +117,7 @@ describe("DirectLink", () => {
                 own.dial(...call);
               },
             },
-            drawSecret: () => `secret-of-this-test-${(secrets += 1)}`,
+            randomSecret: () => `secret-of-this-test-${(secrets += 1)}`,
           },
         );
         const transport = network.connect(name, direct);
@@ -147,7 +147,7 @@ describe("DirectLink", () => {
         {
           clock: time,
           channels: channels.of(name),
-          drawSecret: () => `secret-of-this-test-${(secrets += 1)}`,
+          randomSecret: () => `secret-of-this-test-${(secrets += 1)}`,
         },
       );
     const direct = directOf("receiver");

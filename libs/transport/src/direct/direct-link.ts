@@ -30,7 +30,7 @@ export interface DirectLinkDependencies {
   readonly channels: PeerChannels;
   readonly clock: Clock;
   /** Returns a new random text of 16 to 64 letters, digits, `-` and `_`. */
-  readonly drawSecret: () => string;
+  readonly randomSecret: () => string;
   readonly closed?: () => void;
 }
 
@@ -74,7 +74,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     this.#offers = new Offers(
       dependencies.channels,
       dependencies.clock,
-      dependencies.drawSecret,
+      dependencies.randomSecret,
       (inbox, channel) => {
         const session = this.#openSession(inbox, channel);
         session.ownsInbox = true; // it got the offer there
@@ -185,7 +185,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
 
   /** Sends a secret to the peer's inbox through the broker. Only the owner of that inbox gets it, and can send it back. */
   #challengeInboxOwner(session: DirectSession): void {
-    session.ownerSecret ??= this.dependencies.drawSecret();
+    session.ownerSecret ??= this.dependencies.randomSecret();
     this.link.send(
       `${session.peer}.${CHALLENGE_SUFFIX}`,
       utf8(`${session.ownerSecret} ${this.inbox}`),
@@ -206,7 +206,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     const route = existingRoute ?? new Way(subject);
     if (existingRoute === undefined) this.#routes.set(subject, route);
     if (!route.isDue(now)) return undefined;
-    const hello = { number: this.#helloCount, inbox: this.inbox, secret: this.dependencies.drawSecret() };
+    const hello = { number: this.#helloCount, inbox: this.inbox, secret: this.dependencies.randomSecret() };
     this.#helloCount += 1;
     route.recordHelloSent(hello, now);
     return hello;

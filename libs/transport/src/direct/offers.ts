@@ -27,7 +27,7 @@ export class Offers {
   constructor(
     private readonly channels: PeerChannels,
     private readonly clock: Clock,
-    private readonly drawSecret: () => string,
+    private readonly randomSecret: () => string,
     /** Called when the client with this inbox has opened a channel. */
     private readonly accepted: (inbox: string, channel: PeerChannel) => DirectSession,
   ) {}
@@ -48,8 +48,8 @@ export class Offers {
     const { addresses } = this.channels;
     if (addresses.length === 0 || this.#pending.size >= OFFERS_MAX) return undefined;
     const { inbox } = hello;
-    const id = this.drawSecret();
-    const secret = this.drawSecret();
+    const id = this.randomSecret();
+    const secret = this.randomSecret();
     const key = channelKey(hello.secret, secret);
     const expected = this.channels.expect({ id, key }, (channel) => {
       this.#end(id);

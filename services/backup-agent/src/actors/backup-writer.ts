@@ -23,7 +23,7 @@ export interface BackupWriterDependencies {
   readonly logger: Logger;
   readonly tracer: Tracer;
   /** Returns 8 random hex digits. */
-  readonly drawName: () => string;
+  readonly randomIdSuffix: () => string;
   readonly timestampsUpTo: (revision: number) => readonly RevisionTimestamp[];
 }
 
@@ -140,7 +140,7 @@ export class BackupWriter {
     reading: MemberReading,
     { since, parent, stream, branch }: BackupWriteOptions,
   ): BackupHead {
-    const { wall, drawName } = this.dependencies;
+    const { wall, randomIdSuffix: drawName } = this.dependencies;
     const kind = since === undefined ? "full" : "incremental";
     const createdAt = wall.wallNow();
     return {

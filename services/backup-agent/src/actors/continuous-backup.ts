@@ -33,7 +33,7 @@ export interface ContinuousBackupDependencies {
   /** Says why the newest backups can't be restored. */
   readonly chainFault: () => string | undefined;
   /** Returns 16 random hex digits. */
-  readonly drawStream: () => string;
+  readonly randomStreamId: () => string;
 }
 
 /** The end of the stream that is being written. */
@@ -140,7 +140,7 @@ export class ContinuousBackup {
     return (view, { revision, appliedIndex }, branch) => {
       this.#abandonIfBroken(view, before?.stream === this.#end?.stream ? before : this.#end);
       this.#end ??= {
-        stream: this.dependencies.drawStream(),
+        stream: this.dependencies.randomStreamId(),
         lineage: view.lineage,
         branch,
         revision,

@@ -26,7 +26,7 @@ export interface SegmentMergerDependencies {
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
   /** Returns 8 random hex digits. */
-  readonly drawName: () => string;
+  readonly randomIdSuffix: () => string;
 }
 
 /** Merged segments stay for at least this many milliseconds, which is longer than a listing takes. */
@@ -82,7 +82,7 @@ export class SegmentMerger {
   }
 
   async #merge(parts: ReturnType<typeof planMerge<BackupRecord>>): Promise<void> {
-    const { repository, catalog, tracer, logger, signal, drawName } = this.dependencies;
+    const { repository, catalog, tracer, logger, signal, randomIdSuffix: drawName } = this.dependencies;
     const span = tracer.startRequest("backup-agent merge", undefined, undefined, { kind: "internal" });
     try {
       const merged = await inSpan(span, () =>

@@ -22,7 +22,7 @@ export interface AuthApiDependencies {
   readonly tokens: TokenProvider;
   readonly passwords: Passwords;
   /** Returns 32 random bytes in hexadecimal. */
-  readonly drawTokenKey: () => string;
+  readonly randomTokenKey: () => string;
   readonly attempts: LoginAttempts;
   readonly limitReached: LimitListener;
 }
@@ -51,7 +51,7 @@ export class AuthApi {
 
   readonly enable = this.#writeMethod(etcdserverpb.AuthEnableRequest, () => ({
     action: "enable",
-    tokenKey: this.dependencies.drawTokenKey(),
+    tokenKey: this.dependencies.randomTokenKey(),
   }));
   readonly disable = this.#writeMethod(etcdserverpb.AuthDisableRequest, () => ({ action: "disable" }));
   readonly userDelete = this.#writeMethod(etcdserverpb.AuthUserDeleteRequest, ({ name }) => ({
@@ -120,7 +120,7 @@ export class AuthApi {
 
   readonly replaceTokenKey: ApiMethod = (_bytes, context, done) =>
     this.dependencies.calls.checked(context, done, () => {
-      const { view, drawTokenKey: randomTokenKey } = this.dependencies;
+      const { view, randomTokenKey } = this.dependencies;
       view.current((result) => {
         if ("code" in result) return done({ kind: "failed", failure: result });
         if (!result.access.state.isEnabled) return fail(done, "auth-not-enabled");
@@ -258,7 +258,7 @@ export class AuthApi {
 
   /** Issues a token. A restored cluster has no token key, because its members must have equal states. Its first login sets one through the log. */
   #issueToken({ access, header }: AuthSnapshot, user: User, context: CallContext, done: ResponseCallback): void {
-    const { view, tokens, drawTokenKey: randomTokenKey } = this.dependencies;
+    const { view, tokens, randomTokenKey } = this.dependencies;
     if (access.state.tokenKey !== "") {
       // Only the web UI logs in like this. Its token must stay invalid after a logout, even if all gateways restart.
       const isSession = context.token === HEALTH_IS_ENOUGH && context.client?.protocol === "http";

@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import { drawClusterId } from "@quorate/member-folder";
+import { randomClusterId } from "@quorate/member-folder";
 import { brokerClusterOf, brokerNameOf, serverNameOf, titleIn } from "./broker-names";
 import { OtherNameError, SharedName } from "./shared-name";
 
@@ -40,7 +40,7 @@ describe("a member that takes over beside one with another token", () => {
 
 describe("the name by which brokers know each other", () => {
   it("has the cluster's id only after --force-new-cluster with the same token", () => {
-    const forced = drawClusterId(true);
+    const forced = randomClusterId(true);
     expect(brokerClusterOf("prod", forced)).toBe(`prod~${forced.toString(16)}`);
     expect(brokerNameOf(brokerClusterOf("prod", forced))?.cluster).toBe("prod");
     expect(brokerClusterOf("prod", 0x1933b2ecef7efad7n)).toBe("prod");

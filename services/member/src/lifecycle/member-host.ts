@@ -6,7 +6,7 @@ import {
   NO_RECORD,
   retirementIn,
   type QueryResponses,
-  type Drawn,
+  type RandomIds,
   type Flags,
   type DiskState,
   type MemberRecord,
@@ -28,7 +28,7 @@ import {
   formerNodeDirectories,
   freeFormerName,
   moveInto,
-  drawClusterId,
+  randomClusterId,
   etcdDirectory,
   givenDirectory,
   INSIDE_ETCD,
@@ -149,8 +149,8 @@ export class MemberHost extends NodeHost implements WatchedHost {
     return { ...directory, etcd: { memberId, clusterId, cluster, peers } };
   }
 
-  override draw(): Drawn {
-    return { ...super.draw(), clusterId: { renamed: drawClusterId(false), separated: drawClusterId(true) } };
+  override generateRandomValues(): RandomIds {
+    return { ...super.generateRandomValues(), clusterId: { renamed: randomClusterId(false), separated: randomClusterId(true) } };
   }
 
   override async query(question: Question): Promise<Partial<QueryResponses>> {

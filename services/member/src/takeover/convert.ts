@@ -13,7 +13,7 @@ import type {
   Membership,
 } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
-import { drawTokenKey } from "@quorate/tokens";
+import { generateTokenKey } from "@quorate/tokens";
 import { tryLock } from "../folder/file-lock";
 import type { EtcdDirectory } from "./etcd-folder";
 import type { EtcdMember } from "./etcd-members";
@@ -329,7 +329,7 @@ function readPosition({ directory, keepRevisions }: ConversionOptions): LoadedPo
       remainingSeconds: Number(remainingSeconds),
     })),
     alarms: store.alarms,
-    auth: store.auth(drawTokenKey()),
+    auth: store.auth(generateTokenKey()),
     quotas: store.quotas,
   }));
 }

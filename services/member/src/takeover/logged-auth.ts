@@ -1,5 +1,5 @@
 import type { ChangeKind, LoggedCaller } from "@quorate/etcd-data";
-import { drawTokenKey } from "@quorate/tokens";
+import { generateTokenKey } from "@quorate/tokens";
 import type { Command } from "@quorate/state-machine";
 import { permissionOf, rangeOf } from "@quorate/wire";
 import { hashSync } from "bcryptjs";
@@ -16,7 +16,7 @@ export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand |
   const pb = etcdserverpb;
   switch (kind) {
     case "auth-enable":
-      return { action: "enable", tokenKey: drawTokenKey() };
+      return { action: "enable", tokenKey: generateTokenKey() };
     case "auth-disable":
       return { action: "disable" };
     case "user-add": {

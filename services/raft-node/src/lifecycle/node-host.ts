@@ -7,7 +7,7 @@ import {
   OBSTACLE_TEXTS,
   type AdmissionRequest,
   type QueryResponses,
-  type Drawn,
+  type RandomIds,
   type Flags,
   type DiskState,
   type MemberRecord,
@@ -131,7 +131,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     return { ...readNodeDirectory(dataDir), anchor: anchorOf(dataDir) };
   }
 
-  draw(): Drawn {
+  generateRandomValues(): RandomIds {
     const id = (): bigint => randomBytes(8).readBigUInt64BE();
     return { directoryId: randomUUID(), memberId: id() | 1n, clusterId: { renamed: id(), separated: id() } };
   }

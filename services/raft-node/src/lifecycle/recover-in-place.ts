@@ -19,7 +19,7 @@ import {
 import type { HardState } from "@quorate/raft";
 import { StorageLockedError, type LogIdentity, type LogStart, type LogStorage } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
-import { drawTokenKey } from "@quorate/tokens";
+import { generateTokenKey } from "@quorate/tokens";
 import { isCorruption } from "../disk/damage";
 import { reanchor } from "../startup/force-new-cluster/force-new-cluster";
 import { planInPlaceRecovery } from "../startup/force-new-cluster/plan-new-cluster";
@@ -71,7 +71,7 @@ export async function continueLog(
   log: LogStorage | undefined,
   records: Pick<DataDirectoryHandle, "read" | "write">,
   files: InPlaceFiles,
-  tokenKey = drawTokenKey(),
+  tokenKey = generateTokenKey(),
 ): Promise<InPlaceOutcome | undefined> {
   let record = records.read();
   // An intent in the record comes first, because it may be half carried out.

@@ -6,7 +6,7 @@ import {
   startWarningText,
   remedyText,
   type QueryResponses,
-  type Drawn,
+  type RandomIds,
   type StartInput,
   type Flags,
   type DiskState,
@@ -31,7 +31,7 @@ export interface LifecycleHost {
   /** Reads the state of the data directory, and changes nothing. */
   readDirectory(): DiskState;
   /** Returns new random values, such as ids. `decide` is pure and can't generate them itself. */
-  draw(): Drawn;
+  generateRandomValues(): RandomIds;
   /** Performs a query of `decide`. Returns an object with the response under the query's name. */
   query(question: Question): Promise<Partial<QueryResponses>>;
   finish(work: UnfinishedWork): Promise<void>;
@@ -84,7 +84,7 @@ export async function runLifecycle(
   let responses: StartInput["responses"] = {};
   const seenMemberNames = new Set<string>();
   let takeover: StartInput["takeover"];
-  let randomValues = host.draw();
+  let randomValues = host.generateRandomValues();
   let lastLogged = { line: "", at: -Infinity };
   const logWait = ({ text, remedy, isUsual }: WaitDescription, elapsedMs: number): void => {
     const isLong = elapsedMs >= QUIET_PERIOD_MS;
@@ -109,7 +109,7 @@ export async function runLifecycle(
       takeover,
       elapsedMs,
       connectedMs: clock.now() - connectedAt,
-      drawn: randomValues,
+      randomIds: randomValues,
     });
     switch (step.kind) {
       case "ask":
@@ -118,7 +118,7 @@ export async function runLifecycle(
         break;
       case "write":
         await host.write(step.record);
-        randomValues = host.draw();
+        randomValues = host.generateRandomValues();
         if (step.warning !== undefined) logger.warn(startWarningText(step.warning));
         break;
       case "connect":

@@ -50,7 +50,7 @@ function running(numbers: number[], membership = MEMBERSHIP) {
           writtenAt: () => 35_000,
           isWorking: () => true,
           failover: {
-            drawId: () => BigInt(100 + index),
+            randomClusterId: () => BigInt(100 + index),
             record: () => ({ proposedFailovers: proposals, splitBrain: NONE }),
             storeProposals: (noted) => Promise.resolve(void (proposals = noted)),
             begin: (order) => Promise.resolve(void [sources.push(index), begun.push(order)]),

@@ -42,7 +42,7 @@ export interface SiteRequestHandlerDependencies {
   readonly writtenAt: () => number | undefined;
   /** What this member needs to take part in a failover. Default: it can't be the source of one. */
   readonly failover?: {
-    drawId(): bigint;
+    randomClusterId(): bigint;
     record(): Pick<MemberRecord, "proposedFailovers" | "splitBrain">;
     /** Stores the cluster ids of the proposed failovers in the member's record. */
     storeProposals(proposals: readonly bigint[]): Promise<void>;
@@ -225,7 +225,7 @@ export class SiteRequestHandler {
   async #respondToQuery({ proposed, begin }: SiteQuery): Promise<SiteResponse> {
     const { failover } = this.dependencies;
     const report = this.#buildReport();
-    if (proposed === undefined) return { ...report, offer: (this.#offeredClusterId ??= failover?.drawId()) };
+    if (proposed === undefined) return { ...report, offer: (this.#offeredClusterId ??= failover?.randomClusterId()) };
     const { source, clusterId, seen } = proposed;
     const others = (report.abandoned ?? []).filter((id) => id !== clusterId);
     if (report.hasLeader || others.some((id) => seen?.includes(id) === false)) return report;

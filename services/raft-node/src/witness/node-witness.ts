@@ -31,7 +31,7 @@ export interface NodeWitnessOptions {
 export interface WitnessAccess {
   readonly open: (address: string) => Promise<WitnessStore>;
   /** Returns a random name of letters and digits that no member has used before. */
-  readonly drawName: () => string;
+  readonly randomName: () => string;
 }
 
 export interface NodeWitnessDependencies {
@@ -94,7 +94,7 @@ export class NodeWitness {
     });
     this.changes = new WitnessChanges(options.address, {
       ...dependencies,
-      drawName: witness.drawName,
+      randomName: witness.randomName,
       membership: () => this.#membership,
       messages: this.#messages,
       stores,

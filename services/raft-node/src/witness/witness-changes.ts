@@ -33,7 +33,7 @@ export interface WitnessChangesDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Returns a random name of letters and digits that no member has used before. */
-  readonly drawName: () => string;
+  readonly randomName: () => string;
 }
 
 /** "busy": nothing has failed, but the members or their leader are changing. */
@@ -247,7 +247,7 @@ export class WitnessChanges {
   }
 
   #newName(): string {
-    const { membership, drawName: randomName } = this.dependencies;
+    const { membership, randomName } = this.dependencies;
     return `quorate-witness-${hexId(membership().clusterId)}-${randomName()}`;
   }
 

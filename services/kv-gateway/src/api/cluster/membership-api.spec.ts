@@ -8,12 +8,12 @@ import type { GatewayOptions } from "../../gateway";
 import { statusOf } from "../../call/request-failure";
 import { memberId } from "../../../testing/bench";
 import { refuse, type ScriptedNode } from "../../../testing/scripted-node";
-import { DRAWN_BEFORE, testGateway, type TestGateway } from "../../../testing/test-gateway";
+import { GENERATED_ID_BASE, testGateway, type TestGateway } from "../../../testing/test-gateway";
 
 const CONTEXT = { timeoutMs: Infinity, requireLeader: false };
 const URLS = ["http://10.0.0.4:2380"];
 /** The first random id, which the new member gets. */
-const NEW = DRAWN_BEFORE + 1n;
+const NEW = GENERATED_ID_BASE + 1n;
 const pb = etcdserverpb;
 
 const REQUESTS = {

@@ -42,7 +42,7 @@ export class MembershipApi {
     private readonly directory: Pick<MemberDirectory, "homeMember">,
     private readonly clock: Clock,
     /** Returns 64 random bits, never all of them 0. */
-    private readonly drawId: () => bigint,
+    private readonly randomId: () => bigint,
   ) {}
 
   /** The new member's id is random. etcd derives it from the peer URLs and the time, which is as good as random. */
@@ -51,7 +51,7 @@ export class MembershipApi {
       const { isLearner, peerURLs } = decodeMessage("MemberAddRequest", etcdserverpb.MemberAddRequest, bytes);
       const peerUrls = checkedPeerUrls(peerURLs);
       if (peerUrls === undefined) return "bad-member-urls";
-      const member = { id: this.drawId() as MemberId, name: "", peerUrls, clientUrls: [] };
+      const member = { id: this.randomId() as MemberId, name: "", peerUrls, clientUrls: [] };
       return this.#change(
         { kind: "add", member, role: roleOfLearnerFlag(isLearner), learnersMax: this.options.maxLearners },
         context,
@@ -130,7 +130,7 @@ export class MembershipApi {
     done: ResponseCallback,
     encode: (response: ChangeResponse) => Uint8Array,
   ): void {
-    const request = { changeId: this.drawId(), change };
+    const request = { changeId: this.randomId(), change };
     const skipHealthCheck =
       !this.options.strictReconfigCheck && (change.kind === "add" || change.kind === "remove");
     this.leaderRequests.send(

@@ -3,7 +3,7 @@ import { etcdserverpb } from "@quorate/protocol";
 import { decodeCommand, encodeLeaderNotice } from "@quorate/wire";
 import type { CallOutcome } from "../../call/routed-call";
 import { acceptAll, refuse, responseAt } from "../../../testing/scripted-node";
-import { DRAWN_LEASE, testGateway, type TestGateway } from "../../../testing/test-gateway";
+import { GENERATED_LEASE_ID, testGateway, type TestGateway } from "../../../testing/test-gateway";
 import type { ApiMethod } from "../../call/api-method";
 import type { StreamSink } from "../../call/stream-method";
 
@@ -81,7 +81,7 @@ describe("LeaseApi", () => {
   it("chooses the id and raises the TTL to the minimum before it proposes a grant", () => {
     expect(grantedInLog({ TTL: 1 })).toEqual({
       kind: "lease-grant",
-      request: { id: DRAWN_LEASE, ttlSeconds: 2 },
+      request: { id: GENERATED_LEASE_ID, ttlSeconds: 2 },
     });
     expect(grantedInLog({ TTL: -9, ID: -4 })).toMatchObject({ request: { id: -4n, ttlSeconds: 2 } });
     expect(grantedInLog({ TTL: 70, ID: 4 })).toMatchObject({ request: { id: 4n, ttlSeconds: 70 } });

@@ -28,7 +28,7 @@ export interface LeaseApiDependencies {
   readonly serializable: ActorRef<ReadCall>;
   readonly linearizable: ActorRef<ReadCall>;
   /** Returns a random positive 63-bit id. The sequence differs in every gateway and at each start. */
-  readonly drawLeaseId: () => LeaseId;
+  readonly randomLeaseId: () => LeaseId;
 }
 
 /**
@@ -48,7 +48,7 @@ export class LeaseApi {
       if (request.ttlSeconds > LEASE_TTL_SECONDS_MAX) return "lease-ttl-too-large";
       if (this.dependencies.tracker.isFullOfLeases) return "too-many-leases";
       // The id and the TTL are chosen before the entry is in the log, so that every member applies the same.
-      const id = request.id === NO_LEASE ? this.dependencies.drawLeaseId() : request.id;
+      const id = request.id === NO_LEASE ? this.dependencies.randomLeaseId() : request.id;
       const ttlSeconds = Math.max(request.ttlSeconds, leaseTtlSecondsMin(this.electionTimeoutMs));
       const { calls, proposer } = this.dependencies;
       const grant = encodeLeaseGrantRequest({ id, ttlSeconds });

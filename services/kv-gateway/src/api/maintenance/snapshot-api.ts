@@ -63,7 +63,7 @@ export class SnapshotApi {
 
   /** Records a snapshot in the cluster's timeline, because many operators back up with `etcdctl snapshot save`. */
   #recordInTimeline(outcome: RequestFailure | "sent", client = "a client"): void {
-    const { queries, directory, drawTransfer: randomTransferId } = this.dependencies;
+    const { queries, directory, randomTransferId } = this.dependencies;
     const common = { id: `snapshot/${randomTransferId()}`, time: Date.now() };
     const event =
       outcome === "sent"

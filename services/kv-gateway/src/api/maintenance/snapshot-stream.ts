@@ -28,7 +28,7 @@ export interface SnapshotDependencies {
   readonly queries: NodeQueries;
   readonly tracker: LeaderTracker;
   /** Returns 53 random bits. */
-  readonly drawTransfer: () => number;
+  readonly randomTransferId: () => number;
 }
 
 /** The data in one message, as in etcd. */
@@ -142,7 +142,7 @@ export class SnapshotStream {
       const isEligible = !mustBeConfirmed || (await this.#confirm(member));
       if (this.#cancelled) return definite("stopped");
       if (!isEligible) continue;
-      const { drawTransfer: randomTransferId } = this.dependencies;
+      const { randomTransferId } = this.dependencies;
       this.#source = new StateChunks({ ...TRANSFER_OPTIONS, member, transfer: randomTransferId() }, this.dependencies);
       const response = await this.#source.open();
       if (response === "open") return this.#source;

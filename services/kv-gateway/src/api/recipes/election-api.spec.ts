@@ -4,7 +4,7 @@ import { saturatingNumber, v3electionpb, wireId } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
 import type { StreamCall } from "../../call/stream-method";
 import { grpcStatusOf } from "../../call/request-failure";
-import { DRAWN_LEASE } from "../../../testing/test-gateway";
+import { GENERATED_LEASE_ID } from "../../../testing/test-gateway";
 import { RecipeBench, type TestCall } from "../../../testing/recipe-bench";
 
 const pb = v3electionpb;
@@ -153,7 +153,7 @@ describe("ElectionApi", () => {
     await bench.awaitResponse(bench.proclaim({ ...leader, lease: 0 }, "ready"));
     await bench.revoke(1n);
     expect(await bench.keys()).toEqual(["e/1=ready"]);
-    await bench.revoke(DRAWN_LEASE);
+    await bench.revoke(GENERATED_LEASE_ID);
     expect(await bench.keys()).toEqual([]);
   });
 

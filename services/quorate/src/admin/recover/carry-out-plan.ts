@@ -16,7 +16,7 @@ import { recoveryConfirmedAt } from "@quorate/lineage";
 import { stage, stageFrom, writeRestoreIntent, type RestoreRecoveryIntent } from "@quorate/member";
 import {
   dataDirectoryHandle,
-  drawClusterId,
+  randomClusterId,
   freeFormerName,
   writeInPlaceIntent,
   type DataDirectoryHandle,
@@ -48,7 +48,7 @@ export async function makeNewCluster(
 ): Promise<void> {
   const dataDir = dataDirectoryHandle(plan.directory.path);
   const wasRunning = holderOf(dataDir.directory) !== undefined;
-  const clusterId = drawClusterId(true);
+  const clusterId = randomClusterId(true);
   mkdirSync(dataDir.directory, { recursive: true, mode: 0o700 });
   recordFormerVoters(dataDir, clusterId, votersToRegain(plan));
   const restoreIntent = plan.isInPlace ? undefined : buildRestoreIntent(plan, clusterId, backup);

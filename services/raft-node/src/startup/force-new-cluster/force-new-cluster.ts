@@ -8,7 +8,7 @@ import { votersOf } from "@quorate/quorum";
 import type { HardState } from "@quorate/raft";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import type { Logger } from "@quorate/telemetry";
-import { drawTokenKey } from "@quorate/tokens";
+import { generateTokenKey } from "@quorate/tokens";
 import type { NodeMember } from "@quorate/wire";
 import { endOf } from "../../log/log-end";
 import type { NodeOptions } from "../../options";
@@ -52,7 +52,7 @@ export async function forceNewCluster(
       member: self,
       keepRevisions: options.keepRevisions,
       isRelisted: options.isInMember === true && isRelistedByForce(self, membership.members, isRenamed),
-      tokenKey: auth.isEnabled ? drawTokenKey() : undefined,
+      tokenKey: auth.isEnabled ? generateTokenKey() : undefined,
     },
   );
   switch (plan.kind) {
