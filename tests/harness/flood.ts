@@ -3,10 +3,10 @@ import { EtcdClient } from "./etcd-client";
 import { HttpCaller } from "./http-caller";
 import { NatsCaller } from "./nats-caller";
 
-export const FLOOD_WAYS = ["gRPC", "HTTP", "NATS"] as const;
+export const FLOOD_PROTOCOLS = ["gRPC", "HTTP", "NATS"] as const;
 
 export interface FloodOptions {
-  readonly way: (typeof FLOOD_WAYS)[number];
+  readonly protocol: (typeof FLOOD_PROTOCOLS)[number];
   /** The client address of the member, `host:port`. */
   readonly address: string;
   readonly natsUrl: string;
@@ -25,7 +25,7 @@ const PUT_JSON = { key: PUT.key.toString("base64"), value: PUT.value.toString("b
  * @returns The number of responses.
  */
 export async function flood(options: FloodOptions, isStopped: () => boolean): Promise<number> {
-  const { way: protocol, address, natsUrl, cluster, callers } = options;
+  const { protocol, address, natsUrl, cluster, callers } = options;
   const grpc = new EtcdClient({ address });
   const http = new HttpCaller(address);
   await using nats = await NatsCaller.connect(natsUrl);

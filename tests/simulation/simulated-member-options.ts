@@ -1,6 +1,6 @@
 import type { Configuration, MemberId } from "@quorate/raft";
 import type { StateMachineOptions } from "@quorate/state-machine";
-import type { ShortWay } from "@quorate/transport";
+import type { DirectLinkProvider } from "@quorate/transport";
 import type { BackgroundWorkOptions } from "../../services/raft-node/src/apply/background-work";
 import type { QuotaOptions } from "../../services/raft-node/src/space/space-alarm";
 import type { AutoCompaction } from "../../services/raft-node/src/space/auto-compaction";
@@ -63,7 +63,7 @@ export interface SimulatedMemberOptions {
   /** True if it only communicates with other members. It serves no clients and doesn't announce its leadership. */
   readonly raftOnly?: boolean;
   /** Returns the direct-link layer around each of the member's connections. */
-  readonly shortWay?: () => ShortWay;
+  readonly directLink?: () => DirectLinkProvider;
   /** Returns what a host that runs the real lifecycle adds to each start of the node. */
   readonly wire?: (start: SimulatedStart, node: () => RaftNode) => Wiring;
 }

@@ -449,7 +449,7 @@ export class SimulatedMember implements CheckedMember {
   }
 
   #connect(): Transport {
-    const transport = this.dependencies.network.connect(this.name, this.options.shortWay?.());
+    const transport = this.dependencies.network.connect(this.name, this.options.directLink?.());
     return this.options.raftOnly === true ? peersOnly(transport) : transport;
   }
 

@@ -18,7 +18,7 @@ export class SimulatedWitness {
   /** The current fault of the store, by the name of the host that sees it. */
   readonly faults = new Map<string, StoreFault>();
   /** Requests that have not reached a store yet. */
-  underWay = 0;
+  requestsInFlight = 0;
   /** The witness keys of each store, by its address. */
   readonly #stores = new Map<string, Map<string, StoredObject>>();
   /** The first claim of each witness key, also of deleted ones. */
@@ -46,7 +46,7 @@ export class SimulatedWitness {
 
   /** Whether either half could claim this witness key. A request in flight may be a claim. */
   isOpen(witnessKey: string | undefined): boolean {
-    if (witnessKey === undefined || this.underWay > 0) return false;
+    if (witnessKey === undefined || this.requestsInFlight > 0) return false;
     const { store, name } = splitObjectAddress(witnessKey);
     return this.#stores.get(store)?.get(name)?.kind === "open";
   }
@@ -95,10 +95,10 @@ export class SimulatedWitness {
       this.#lastResponseAt = Math.max(this.#lastResponseAt, this.time.now() + delayMs);
       this.time.setTimer(delayMs, arrive);
     };
-    this.underWay += 1;
+    this.requestsInFlight += 1;
     return new Promise((resolve, reject) =>
       transmit(() => {
-        this.underWay -= 1;
+        this.requestsInFlight -= 1;
         if (fault === "down") return reject(new Error("the store is down"));
         if (fault === "read-only" && !isRead) return reject(new Error("the store is read-only"));
         const result = effect();

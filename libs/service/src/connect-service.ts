@@ -2,7 +2,7 @@ import { systemClock } from "@quorate/base";
 import { processMemory, requestRoom } from "@quorate/memory";
 import { parseClusterName } from "@quorate/protocol";
 import type { Logger } from "@quorate/telemetry";
-import type { ShortWay, Transport } from "@quorate/transport";
+import type { DirectLinkProvider, Transport } from "@quorate/transport";
 import {
   brokerAccess,
   BrokerPings,
@@ -46,7 +46,7 @@ export interface ServiceConnectionDependencies {
   /** Called when the broker denies something that the service needs. It must exit the process, and may be called again until then. */
   readonly failed?: ((error: BrokerDeniedError) => void) | undefined;
   /** The direct links, which carry some messages without the broker. */
-  readonly shortWay?: ShortWay | undefined;
+  readonly directLink?: DirectLinkProvider | undefined;
 }
 
 /** The liveness pings that all connections of this process share, if they go to the broker that this process runs. */
@@ -63,7 +63,7 @@ export const OWN_BROKER_PINGS = new BrokerPings({}, systemClock);
 export async function connectService(
   options: ServiceBrokerOptions,
   { service, role, member, purpose, scope, ...connection }: ServiceConnection,
-  { logger, failed, shortWay: directLink }: ServiceConnectionDependencies,
+  { logger, failed, directLink }: ServiceConnectionDependencies,
 ): Promise<Transport> {
   const { login, ...access } = brokerAccess(options);
   const user = { roles: [role], user: login, ...(member !== undefined && { member }) };
@@ -83,7 +83,7 @@ export async function connectService(
     { waitMs: options.brokerWaitMs, logger, ...(failed && { denied: failed }) },
     {
       clock: systemClock,
-      shortWay: scope ? withinCluster(scope, role === "node", directLink) : directLink,
+      directLink: scope ? withinCluster(scope, role === "node", directLink) : directLink,
       pings: options.hasOwnBroker === true ? OWN_BROKER_PINGS : undefined,
     },
   );

@@ -1,6 +1,6 @@
 export { connectService, OWN_BROKER_PINGS, type ServiceConnection } from "./connect-service";
 export { DIRECT_SETTINGS } from "./direct/direct-settings";
-export { memberDirectWay, type DirectHosts } from "./direct/direct-way";
+export { createMemberDirectLink, type DirectHosts } from "./direct/direct-way";
 export { ClusterBinding } from "./one-cluster/cluster-binding";
 export { serveOneCluster } from "./one-cluster/serve-one-cluster";
 export { reportPresence } from "./presence";

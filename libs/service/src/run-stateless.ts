@@ -9,8 +9,8 @@ import {
   type Parser,
 } from "@quorate/options";
 import { instanceId, startLog, startTracing, type Logger, type Tracer } from "@quorate/telemetry";
-import type { ShortWay } from "@quorate/transport";
-import { clientDirectWay } from "./direct/direct-way";
+import type { DirectLinkProvider } from "@quorate/transport";
+import { createClientDirectLink } from "./direct/direct-way";
 import { onStopSignals, onUnexpectedError } from "./process-events";
 
 /** The exit codes of a stateless service. Invalid options give exit code 2, before anything is started. */
@@ -44,7 +44,7 @@ export interface ProcessEnvironment {
   readonly logger: Logger;
   readonly tracer: Tracer;
   /** The direct links, which carry some messages without the broker. */
-  readonly shortWay: ShortWay;
+  readonly directLink: DirectLinkProvider;
   /** Ends the process with the exit code for `error`. */
   readonly failed: (error: Error) => void;
 }
@@ -79,7 +79,7 @@ export function runStateless<Options extends StatelessOptions>(
     const started = startAndLog({
       logger,
       tracer: tracing.tracer,
-      shortWay: clientDirectWay(),
+      directLink: createClientDirectLink(),
       failed: (error) => exitWithError("ending", error),
     });
     started.catch(() => undefined); // handled below, unless a signal came first

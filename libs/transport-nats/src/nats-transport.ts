@@ -1,5 +1,5 @@
 import { type Clock, pause, type Timer } from "@quorate/base";
-import { TransportCore, type ShortWay, type Transport } from "@quorate/transport";
+import { TransportCore, type DirectLinkProvider, type Transport } from "@quorate/transport";
 import { connect, NatsError, type NatsConnection } from "nats";
 import { BrokerPings } from "./broker-pings";
 import { internalsOf } from "./client-internals";
@@ -20,7 +20,7 @@ import { NoResponseError, tlsErrorOf, withTlsHint, type BrokerTlsError } from ".
 export interface NatsTransportDependencies {
   readonly clock: Clock;
   /** Carries some of the messages without the broker. */
-  readonly shortWay?: ShortWay | undefined;
+  readonly directLink?: DirectLinkProvider | undefined;
   /** Shared with other connections to the same broker. Default: this connection pings by itself. */
   readonly pings?: BrokerPings | undefined;
 }
@@ -36,7 +36,7 @@ export const NatsTransport = {
    * @throws {TransportConfigurationError} The options contradict each other or the broker's payload limit.
    */
   async connect(options: NatsTransportOptions, dependencies: NatsTransportDependencies): Promise<Transport> {
-    const { clock, shortWay: directLink } = dependencies;
+    const { clock, directLink } = dependencies;
     checkOptions(options);
     const { connection, logins } = await dial(options, clock);
     try {

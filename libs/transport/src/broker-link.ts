@@ -73,13 +73,13 @@ export interface BrokerLink {
 }
 
 /** Adds a direct path to a link, on which some messages bypass the broker. */
-export interface ShortWay {
+export interface DirectLinkProvider {
   /** Returns a link that uses the direct path where possible, and `link` for all other messages. */
   join(link: BrokerLink): BrokerLink;
 }
 
 /** Combines several providers. A message takes the first direct path that can carry it. */
-export function shortWays(...providers: readonly (ShortWay | undefined)[]): ShortWay {
+export function combineDirectLinks(...providers: readonly (DirectLinkProvider | undefined)[]): DirectLinkProvider {
   return { join: (link) => providers.reduceRight((inner, provider) => provider?.join(inner) ?? inner, link) };
 }
 

@@ -3,7 +3,7 @@ import {
   type BrokerLink,
   type LinkMessage,
   type LinkReceiver,
-  type ShortWay,
+  type DirectLinkProvider,
   LinkLayer,
 } from "./broker-link";
 import { inboxOf } from "./subject";
@@ -28,7 +28,7 @@ interface Registration {
  *
  * A service that has lost the broker can't send here either. So it is either connected to all others or to none.
  */
-export class ProcessExchange implements ShortWay {
+export class ProcessExchange implements DirectLinkProvider {
   readonly #localSubjects = new Map<string, Registration>();
   /** The receivers of inboxes. The key is the subject without its last two tokens. */
   readonly #inboxes = new Map<string, Registration>();

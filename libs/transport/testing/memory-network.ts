@@ -7,7 +7,7 @@ import {
   type Prng,
   type Scheduler,
 } from "@quorate/base";
-import type { BrokerLink, ShortWay } from "../src/broker-link";
+import type { BrokerLink, DirectLinkProvider } from "../src/broker-link";
 import { DirectLink, type DirectLinkOptions } from "../src/direct/direct-link";
 import type { Transport } from "../src/transport";
 import { TransportCore, type TransportCoreOptions } from "../src/core/transport-core";
@@ -74,7 +74,7 @@ export class MemoryNetwork {
    * @param name The process or host. Several connections with the same name have the same faults.
    * @param directLink Carries some of the messages without this broker.
    */
-  connect(name: string, directLink?: ShortWay): Transport {
+  connect(name: string, directLink?: DirectLinkProvider): Transport {
     const link = new MemoryLink({ name, number: this.#connects }, this.#broker);
     this.#connects += 1;
     const direct = this.#directLink(link);

@@ -10,7 +10,7 @@ import { exportMetrics, MetricRegistry, type Logger, type Tracer } from "@quorat
 import { generateTokenKey } from "@quorate/tokens";
 import { NO_LEASE, type LeaseId } from "@quorate/lease";
 import { otherClusterText, type OtherCluster } from "@quorate/lifecycle";
-import type { ShortWay, Transport } from "@quorate/transport";
+import type { DirectLinkProvider, Transport } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { Subjects } from "@quorate/wire";
 import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
@@ -43,7 +43,7 @@ export interface GatewayEnvironment extends Pick<InspectionDependencies, "setSta
   readonly logger: Logger;
   readonly tracer: Tracer;
   /** The direct link, which carries some of the messages without the broker. */
-  readonly shortWay?: ShortWay | undefined;
+  readonly directLink?: DirectLinkProvider | undefined;
   /** The cluster of the member that runs in this process. */
   readonly clusterIdentity?: ClusterIdentity | undefined;
   /** The binding to one cluster. A gateway that runs as a separate service has it in place of `clusterIdentity`. */

@@ -6,11 +6,11 @@ import { explained } from "@quorate/options";
 import type { MemberId } from "@quorate/raft";
 import { NodeProcess, type StoppableService, type RunningNode } from "@quorate/raft-node";
 import { instanceId, startTracing, type Logger, type Tracer } from "@quorate/telemetry";
-import { ProcessExchange, type DirectConnections, type ShortWay, shortWays } from "@quorate/transport";
+import { ProcessExchange, type DirectConnections, type DirectLinkProvider, combineDirectLinks } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { startFanout } from "@quorate/watch-fanout";
 import { respondingMember, isWatchStream } from "@quorate/wire";
-import { memberDirectWay } from "@quorate/service";
+import { createMemberDirectLink } from "@quorate/service";
 import { peerUrlsWithoutCertificates, peerWeaknesses } from "@quorate/broker";
 import { givenDirectory, writeMember } from "@quorate/member-folder";
 import { sendClientsAwayWithoutQuorum } from "./broker/quorum-loss";
@@ -34,7 +34,7 @@ import { publishedCheck, voteCheck } from "./status/ready-checks";
 /** Dependencies of all services in this process. */
 interface SharedDependencies {
   readonly tracer: Tracer;
-  readonly shortWay: ShortWay;
+  readonly directLink: DirectLinkProvider;
   readonly failed: (error: BrokerDeniedError) => void;
 }
 
@@ -103,17 +103,17 @@ export class MemberProcess {
     const isOwn = (subject: string): boolean => respondingMember(subject) === memberId || isWatchStream(subject);
     // Delivers in a microtask. Waiting for the next event loop turn would add two turns to every put.
     const exchange = new ProcessExchange({ isOwn }, { scheduler: promptScheduler });
-    const direct = memberDirectWay(this.options.directConnections, directHosts(this.options), { logger });
+    const direct = createMemberDirectLink(this.options.directConnections, directHosts(this.options), { logger });
     this.#direct = direct;
-    const directLink = shortWays(exchange, direct);
+    const directLink = combineDirectLinks(exchange, direct);
     const failed = (error: BrokerDeniedError): void => member.denied(error);
     const member: NodeProcess = new NodeProcess(host.options, {
       logger,
       tracing,
-      shortWay: directLink,
+      directLink,
       decided: { host, run },
       quarantined: host.quarantinedDirectories,
-      above: (node) => this.#startClientServices(run, node, { tracer: tracing.tracer, shortWay: directLink, failed }),
+      above: (node) => this.#startClientServices(run, node, { tracer: tracing.tracer, directLink, failed }),
       ...(host.broker !== undefined && { below: host.broker }),
     });
     return member;
@@ -175,7 +175,7 @@ export class MemberProcess {
     const gateway = await startGateway(gatewayOptionsOf(this.options, this.#settings, memberId), {
       logger: gatewayLogger,
       ...shared,
-      shortWay: shortWays(this.#host.broker?.gatewayWay, shared.shortWay),
+      directLink: combineDirectLinks(this.#host.broker?.gatewayDirectLink, shared.directLink),
       clusterIdentity,
       otherCluster: () => node.otherCluster(),
       setStatusReportSource: (make) => node.setReportProvider(make),

@@ -1,5 +1,5 @@
 import { loggerOptionsOf, optionsOfProcess, unknownVariables, variableWarnings } from "@quorate/options";
-import { memberDirectWay } from "@quorate/service";
+import { createMemberDirectLink } from "@quorate/service";
 import { instanceId, startLog, startTracing } from "@quorate/telemetry";
 import { NodeProcess } from "./node-process";
 import { parseNodeOptions } from "./options";
@@ -10,6 +10,6 @@ const logger = startLog(loggerOptionsOf("raft-node", options), options.dataDir);
 for (const text of variableWarnings(unknownVariables(process.env, parseNodeOptions.variables)))
   logger.warn(text);
 const tracing = startTracing({ service: "quorate-raft-node", instance: instanceId(name) }, process.env);
-const directLink = memberDirectWay(options.directConnections, undefined, { logger });
+const directLink = createMemberDirectLink(options.directConnections, undefined, { logger });
 
-void new NodeProcess(options, { logger, tracing, shortWay: directLink }).run();
+void new NodeProcess(options, { logger, tracing, directLink }).run();

@@ -10,7 +10,7 @@ import { DivergedError } from "@quorate/raft";
 import { onStopSignals, onUnexpectedError } from "@quorate/service";
 import { loadEngine } from "@quorate/storage-rocksdb";
 import type { Logger, Tracing } from "@quorate/telemetry";
-import type { ShortWay } from "@quorate/transport";
+import type { DirectLinkProvider } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { giveUpBallast } from "./startup/ballast";
 import { EXIT } from "./exit-codes";
@@ -46,7 +46,7 @@ export interface NodeProcessDependencies extends Pick<NodeEnvironment, "quaranti
   readonly logger: Logger;
   readonly tracing: Tracing;
   /** Carries some of the messages without the broker. */
-  readonly shortWay?: ShortWay | undefined;
+  readonly directLink?: DirectLinkProvider | undefined;
   /** Starts the services that need the node: a member's fan-out and gateway. They stop before the node. An error ends the process. */
   readonly above?: (node: RunningNode) => Promise<StoppableService>;
   /** The broker of `quorate member`, which the node needs. It runs already, and is stopped last. */
@@ -79,7 +79,7 @@ export class NodeProcess {
 
   async run(): Promise<void> {
     const { options } = this;
-    const { logger, tracing, above: startDependents, shortWay: directLink, quarantined } = this.dependencies;
+    const { logger, tracing, above: startDependents, directLink, quarantined } = this.dependencies;
     keepMemoryLimit(options.memoryLimit, logger);
     const crashCause = "a bug, or unforeseen corruption";
     onUnexpectedError((error) => this.#die(crashCause, error));
@@ -108,7 +108,7 @@ export class NodeProcess {
       this.#running = await startNode(resolvedOptions, {
         logger,
         tracer: tracing.tracer,
-        shortWay: directLink,
+        directLink,
         host,
         quarantined,
         failed: (what, error) => {

@@ -110,7 +110,7 @@ export interface RunningNode extends MeasuredNode, Pick<RaftNode, "setReportProv
 export interface NodeEnvironment
   extends
     Pick<OpenDataDependencies, "failed" | "logRead">,
-    Pick<ConnectDependencies, "shortWay" | "denied">,
+    Pick<ConnectDependencies, "directLink" | "denied">,
     Pick<RivalClusterMonitorDependencies, "host" | "restart" | "refused">,
     Pick<RaftNodeDependencies, "rolledBack"> {
   readonly logger: Logger;

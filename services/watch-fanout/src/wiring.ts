@@ -9,7 +9,7 @@ import { eventPrefixBytes, parseClusterName } from "@quorate/protocol";
 import { connectService, type ClusterBinding, describeProcess, reportPresence } from "@quorate/service";
 import type { Logger, Tracer } from "@quorate/telemetry";
 import { newTokenProvider } from "@quorate/tokens";
-import type { ShortWay, Transport } from "@quorate/transport";
+import type { DirectLinkProvider, Transport } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import type { SourceId } from "@quorate/watch";
 import { Subjects } from "@quorate/wire";
@@ -20,7 +20,7 @@ export interface FanoutEnvironment extends Pick<FanoutDependencies, "nearMember"
   readonly logger: Logger;
   readonly tracer: Tracer;
   /** The direct link, which carries some of the messages without the broker. */
-  readonly shortWay?: ShortWay | undefined;
+  readonly directLink?: DirectLinkProvider | undefined;
   /** The cluster of the member that runs in this process. */
   readonly clusterIdentity?: ClusterIdentity | undefined;
   /** The binding to one cluster. A fan-out that runs as a separate service has it in place of `clusterIdentity`. */

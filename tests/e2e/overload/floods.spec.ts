@@ -1,7 +1,7 @@
 import { connect, type Socket } from "node:net";
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
-import { flood, FLOOD_WAYS } from "../../harness/flood";
+import { flood, FLOOD_PROTOCOLS } from "../../harness/flood";
 import { HttpCaller } from "../../harness/http-caller";
 import { MemberCluster } from "../../harness/member-cluster";
 
@@ -60,10 +60,10 @@ describe("a member that one client floods", () => {
     for (const socket of silent) socket.destroy();
   });
 
-  it.each(FLOOD_WAYS)("with requests over %s serves another client", async (way) => {
+  it.each(FLOOD_PROTOCOLS)("with requests over %s serves another client", async (way) => {
     const { address, natsUrl } = members.planOf("m1");
     let isOver = false;
-    const responses = flood({ way, address, natsUrl, cluster: members.name, callers: CALLERS }, () => isOver);
+    const responses = flood({ protocol: way, address, natsUrl, cluster: members.name, callers: CALLERS }, () => isOver);
     await makesProgress();
     isOver = true;
     expect(await responses).toBeGreaterThan(CALLERS);

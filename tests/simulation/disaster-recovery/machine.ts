@@ -153,7 +153,7 @@ export class Machine {
         background: { stepWork: 10_000, stepPauseMs: 10 },
         placement: { site, isStandby, leaderPriority: 1 },
         ...(autoHeal && { healing: { spareAfterMs: 600_000, perHourMax: 100 } }),
-        shortWay: () => withinCluster({ clusterIdentity: this.process!.lineage }, true),
+        directLink: () => withinCluster({ clusterIdentity: this.process!.lineage }, true),
         wire: (...args) => this.process!.wire(...args),
       },
       {

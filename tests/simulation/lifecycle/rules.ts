@@ -86,7 +86,7 @@ export function checkQuarantine({ disk, name, world }: NodeMachine, admitting: N
  * No acknowledged write leaves a cluster unless a person has confirmed that loss. The writes that a recovered cluster began with belong to
  * the cluster that acknowledged them.
  */
-export function checkGivingWay(
+export function checkYieldLosesNothing(
   { disk: { data, corruption }, name, world }: NodeMachine,
   record: MemberRecord,
 ): void {
@@ -164,7 +164,7 @@ export class MeetingCheck {
 const YIELD_MS_MAX = 6000;
 
 /** Checks that a member stops serving soon after it can learn that its cluster is replaced, unless it has outlived that successor. */
-export class GivingWayCheck {
+export class YieldCheck {
   #since = new Map<Node, number>();
 
   check(nodes: readonly Node[], { now, network, isSeparateNode }: NodeMachine["world"]): void {

@@ -35,7 +35,7 @@ import { appliedOf, endOf, lastOf, storeRecord } from "./data";
 import { CLUSTER } from "./flags";
 import { lacksEntry, type Node, type NodeMachine } from "./node";
 import { checkRecordFiles } from "./record-files";
-import { checkFirstStart, checkBootstrap, checkGivingWay, checkQuarantine } from "./rules";
+import { checkFirstStart, checkBootstrap, checkYieldLosesNothing, checkQuarantine } from "./rules";
 import { continueData } from "./continue-data";
 import { check } from "./violation";
 
@@ -148,7 +148,7 @@ export class StartHost implements LifecycleHost {
     const isRetiring = record.retirement.state === "replaced" && disk.record.retirement.state === "none";
     const isFollowing =
       storedRecoveryIntent(record)?.isSource === false && disk.record.recovery.state !== "applying";
-    if (isRetiring || isFollowing) checkGivingWay(this.machine, record);
+    if (isRetiring || isFollowing) checkYieldLosesNothing(this.machine, record);
     if (record.agreement !== disk.record.agreement) checkBootstrap(this.machine, record, [...this.met]);
     storeRecord(disk, record, formerId);
     await this.#afterChange("writes", record);

@@ -7,7 +7,7 @@ import { Gateways } from "./gateways";
 import { Machine } from "./machine";
 import { Network } from "./network";
 import type { Node, NodeMachine } from "./node";
-import { MeetingCheck, ReachCheck, GivingWayCheck } from "./rules";
+import { MeetingCheck, ReachCheck, YieldCheck } from "./rules";
 
 const TICK_MS = 1000;
 
@@ -23,7 +23,7 @@ export class World extends Chronicle {
   readonly gateways: Gateways;
   readonly #rivalReportCheck = new MeetingCheck();
   readonly #reachabilityCheck = new ReachCheck();
-  readonly #yieldCheck = new GivingWayCheck();
+  readonly #yieldCheck = new YieldCheck();
   #machineCount = 0;
 
   constructor(...args: ConstructorParameters<typeof Chronicle>) {

@@ -11,7 +11,7 @@ import { brokerUsersText, developmentUsersText } from "../config/broker-users";
 import { writeNewCredentials } from "../config/credential-files";
 import { freePort } from "@quorate/programs";
 import { parseClusterName, SERVICE_NAME, SERVICE_QUEUE } from "@quorate/protocol";
-import { requestOnce, newProbe, type ServiceHandle, type ShortWay, type Transport } from "@quorate/transport";
+import { requestOnce, newProbe, type ServiceHandle, type DirectLinkProvider, type Transport } from "@quorate/transport";
 import { ApplicationInboxes } from "./application-inboxes";
 import { NatsEntrance, withLogin } from "./nats-entrance";
 
@@ -85,15 +85,15 @@ describe("NatsEntrance", () => {
     const received: number[] = [];
     let needsHelp = false;
 
-    async function open(given: BrokerSettings, shortWay?: ShortWay): Promise<Transport> {
+    async function open(given: BrokerSettings, shortWay?: DirectLinkProvider): Promise<Transport> {
       const { login, ...access } = brokerAccess(given);
       const inboxPrefix = login === undefined ? "_INBOX" : `quorate.c.inbox.${login}`;
       const options = { ...access, inboxPrefix, name: "test" };
-      return cleanUp.use(await NatsTransport.connect(options, { clock: systemClock, shortWay }));
+      return cleanUp.use(await NatsTransport.connect(options, { clock: systemClock, directLink: shortWay }));
     }
 
     /** It answers with its name and the request. */
-    async function serve(name: string, shortWay?: ShortWay): Promise<ServiceHandle> {
+    async function serve(name: string, shortWay?: DirectLinkProvider): Promise<ServiceHandle> {
       const transport = await open(
         { natsUrl: [broker.url], brokerCredentials: gatewayCredentials },
         shortWay,
@@ -124,7 +124,7 @@ describe("NatsEntrance", () => {
     }
 
     beforeAll(async () => {
-      own = await serve("own", entrance.gatewayWay(cluster));
+      own = await serve("own", entrance.gatewayDirectLink(cluster));
       other = await serve("other");
     });
     afterAll(() => cleanUp.disposeAsync());

@@ -9,7 +9,7 @@ import { ANONYMOUS_USER, parseJson, type ClusterName } from "@quorate/protocol";
 import { logRequestBug } from "@quorate/service";
 import { PROCESS_FILES, type Logger } from "@quorate/telemetry";
 import { TlsTermination, withoutMapping, type TlsOptions } from "@quorate/tls";
-import type { ShortWay } from "@quorate/transport";
+import type { DirectLinkProvider } from "@quorate/transport";
 import { CHOOSES_BROKER } from "@quorate/transport-nats";
 import { announcedUrl, type AdvertisedUrls } from "./announced-url";
 import { ApplicationConnection, type ApplicationConnectionDependencies } from "./application-connection";
@@ -109,7 +109,7 @@ export class NatsEntrance {
   }
 
   /** Returns the link provider for the gateway in this process. With it, the gateway gets the requests of applications directly from the proxy. */
-  gatewayWay(cluster: ClusterName): ShortWay {
+  gatewayDirectLink(cluster: ClusterName): DirectLinkProvider {
     return {
       join: (link) =>
         new GatewayLink(link, cluster, (serving) => (this.#gateway = serving), this.#shared.unread),

@@ -19,7 +19,7 @@ export interface DirectHosts {
  *
  * @param setting The value of `DIRECT_SETTINGS`.
  */
-export function memberDirectWay(
+export function createMemberDirectLink(
   setting: string,
   hosts: DirectHosts | undefined,
   { logger }: { readonly logger: Pick<Logger, "warn"> },
@@ -57,7 +57,7 @@ function isOwnAddress(host: string): boolean {
 }
 
 /** Returns the direct connections of a service that only connects to members. */
-export function clientDirectWay(): DirectConnections {
+export function createClientDirectLink(): DirectConnections {
   return createDirectConnections({ listen: undefined }, () => undefined);
 }
 

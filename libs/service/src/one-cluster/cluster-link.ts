@@ -7,9 +7,9 @@ import {
   type Headers,
   type LinkMessage,
   type LinkReceiver,
-  type ShortWay,
+  type DirectLinkProvider,
   type Subscription,
-  shortWays,
+  combineDirectLinks,
 } from "@quorate/transport";
 import { decodeLeaderNotice } from "@quorate/wire";
 
@@ -37,8 +37,8 @@ const LEADER_SUBJECT = /^q\.[^.]+\.leader$/;
  * @param isNode True for a raft-node. It reports other clusters, so it receives their leader notices, and may request their members' status.
  * @param directLink Its messages need no cluster header, because only a message with the header can open a direct connection. So a put costs nothing extra.
  */
-export function withinCluster(scope: ClusterScope, isNode: boolean, directLink?: ShortWay): ShortWay {
-  return shortWays(directLink, { join: (link) => new ClusterLink(link, scope, isNode) });
+export function withinCluster(scope: ClusterScope, isNode: boolean, directLink?: DirectLinkProvider): DirectLinkProvider {
+  return combineDirectLinks(directLink, { join: (link) => new ClusterLink(link, scope, isNode) });
 }
 
 export function identityText({ clusterId, mark }: ClusterIdentity): string {

@@ -1,11 +1,11 @@
-import type { BrokerLink, ShortWay } from "../broker-link";
+import type { BrokerLink, DirectLinkProvider } from "../broker-link";
 import { DirectLink, type DirectLinkDependencies, type DirectLinkOptions } from "./direct-link";
 
 /**
  * Connects processes directly. Each connection to the broker gets direct connections of its own, so what is separate at
  * the broker stays separate.
  */
-export class DirectConnections implements ShortWay {
+export class DirectConnections implements DirectLinkProvider {
   readonly #links = new Set<DirectLink>();
 
   constructor(

@@ -17,7 +17,7 @@ import {
 } from "./greeting";
 import { Offers } from "./offers";
 import type { PeerChannel, PeerChannels } from "./peer-channels";
-import { Way } from "./way";
+import { SubjectRoute } from "./way";
 
 export interface DirectLinkOptions {
   /** True if exactly one client receives the messages to `subject`. Only these can use a direct connection. */
@@ -51,16 +51,16 @@ const CHALLENGE_SUFFIX = "s.DIRECT";
  */
 export class DirectLink extends LinkLayer implements BrokerLink {
   /** The route of each subject that has exactly one receiver. */
-  readonly #routes = new Map<string, Way>();
+  readonly #routes = new Map<string, SubjectRoute>();
   /** The newest session with each client, by that client's inbox. */
   readonly #sessions = new Map<string, DirectSession>();
   /** All open sessions, including those that a newer session with the same client has replaced. */
   readonly #allSessions = new Set<DirectSession>();
   readonly #offers: Offers;
   /** The routes that wait for a connection that this side is opening, by the inbox of the other side. */
-  readonly #waitingForOutgoing = new Map<string, Way[]>();
+  readonly #waitingForOutgoing = new Map<string, SubjectRoute[]>();
   /** The route that waits for a connection that the other side is about to open, by the inbox of the other side. */
-  readonly #waitingForIncoming = new Map<string, Way>();
+  readonly #waitingForIncoming = new Map<string, SubjectRoute>();
   #receivePrivate: LinkReceiver = () => {};
   #onRespondersLost: (subjects: ReadonlySet<string>) => void = () => {};
   #helloCount = 0;
@@ -166,7 +166,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     if (subjectsInUse.length > 0) this.#onRespondersLost(new Set(subjectsInUse));
   }
 
-  #sessionFor(subject: string, route: Way | undefined): DirectSession | undefined {
+  #sessionFor(subject: string, route: SubjectRoute | undefined): DirectSession | undefined {
     if (route !== undefined) return route.session;
     const owner = this.#sessionOfInboxOwner(inboxOf(subject));
     return owner?.peerAccepts(subject) === true ? owner : undefined;
@@ -200,10 +200,10 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   }
 
   /** Creates the hello that starts a handshake for `subject`. Returns `undefined` if the subject can't use a direct connection, or a hello was sent recently. */
-  #createHello(subject: string, existingRoute: Way | undefined): DirectHello | undefined {
+  #createHello(subject: string, existingRoute: SubjectRoute | undefined): DirectHello | undefined {
     if (existingRoute === undefined && !this.options.hasOneReceiver(subject)) return undefined;
     const now = this.dependencies.clock.now();
-    const route = existingRoute ?? new Way(subject);
+    const route = existingRoute ?? new SubjectRoute(subject);
     if (existingRoute === undefined) this.#routes.set(subject, route);
     if (!route.isDue(now)) return undefined;
     const hello = { number: this.#helloCount, inbox: this.inbox, secret: this.dependencies.randomSecret() };
@@ -245,20 +245,20 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     return ownOffer !== undefined && (hello >= ownOffer.hellosSent || inbox < this.inbox);
   }
 
-  #takeWaitingRoute(inbox: string): Way | undefined {
+  #takeWaitingRoute(inbox: string): SubjectRoute | undefined {
     const route = this.#waitingForIncoming.get(inbox);
     this.#waitingForIncoming.delete(inbox);
     return route;
   }
 
   /** Accepts an offer: on an open connection to the same client if there is one, or else by dialing. */
-  #acceptOffer(route: Way, { inbox, addresses }: Offer): void {
+  #acceptOffer(route: SubjectRoute, { inbox, addresses }: Offer): void {
     const session = this.#sessions.get(inbox);
     if (session?.isDead === true) this.#end(session);
     else if (session !== undefined) return sendAcceptance(session, route);
     const waitingRoutes = this.#waitingForOutgoing.get(inbox);
     if (waitingRoutes !== undefined) return void waitingRoutes.push(route);
-    const laterRoutes: Way[] = [];
+    const laterRoutes: SubjectRoute[] = [];
     this.#waitingForOutgoing.set(inbox, laterRoutes);
     this.dependencies.channels.dial(addresses, route.wanted!, (channel) => {
       if (this.#waitingForOutgoing.get(inbox) !== laterRoutes) return channel?.close(); // `renew` was called meanwhile
@@ -272,7 +272,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     });
   }
 
-  #assignSession(session: DirectSession, route: Way): void {
+  #assignSession(session: DirectSession, route: SubjectRoute): void {
     session.subjects.add(route.subject);
     route.opened(session);
   }
@@ -326,6 +326,6 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   }
 }
 
-function sendAcceptance(session: DirectSession, { wanted: acceptedOffer }: Way): void {
+function sendAcceptance(session: DirectSession, { wanted: acceptedOffer }: SubjectRoute): void {
   if (acceptedOffer !== undefined) session.take(acceptedOffer.id, proofOf(acceptedOffer.key, "take"));
 }

@@ -9,7 +9,7 @@ export interface Wanted {
 }
 
 /** How the messages to one subject travel: over a session, or through the broker. */
-export class Way {
+export class SubjectRoute {
   session: DirectSession | undefined;
   /** The last hello that was sent, until its offer arrives. */
   pendingHello: DirectHello | undefined;

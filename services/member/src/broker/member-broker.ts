@@ -25,7 +25,7 @@ import { replaceFileAsync } from "@quorate/files";
 import { StoredMemberError } from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
 import { openFilesMax, type Logger } from "@quorate/telemetry";
-import type { ShortWay } from "@quorate/transport";
+import type { DirectLinkProvider } from "@quorate/transport";
 import { writeBrokerConfig } from "../folder/broker-files";
 import { serverNameOf, type BrokerTitle } from "../joining/broker-names";
 import { advertisedPeerUrls } from "../options/founder-check";
@@ -40,7 +40,7 @@ import { knowsRoutePools } from "./broker-version";
 export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | "keptOut" | "id"> &
   Pick<BrokerRoutes, "connect" | "redial"> & {
     /** The gateway's direct link through the NATS proxy. `undefined` if applications connect to the broker itself. */
-    readonly gatewayWay: ShortWay | undefined;
+    readonly gatewayDirectLink: DirectLinkProvider | undefined;
     readonly lameDuck: NatsEntrance["lameDuck"] | undefined;
     /** Whether it refuses all peers: see {@link locksPeerUrlsWhileAlone}. */
     readonly isLocked: boolean;
@@ -157,7 +157,7 @@ export async function startMemberBroker(
     get id() {
       return broker.id;
     },
-    gatewayWay: natsProxy?.gatewayWay(cluster),
+    gatewayDirectLink: natsProxy?.gatewayDirectLink(cluster),
     lameDuck: natsProxy?.lameDuck,
     keptOut: () => broker.keptOut(),
     get isLocked() {

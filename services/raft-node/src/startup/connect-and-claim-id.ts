@@ -1,6 +1,6 @@
 import { pause } from "@quorate/base";
 import type { Logger } from "@quorate/telemetry";
-import type { ShortWay, Transport } from "@quorate/transport";
+import type { DirectLinkProvider, Transport } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { Subjects, type NodeStatus } from "@quorate/wire";
 import type { NodeOptions } from "../options";
@@ -13,7 +13,7 @@ const TRANSFER_ELECTION_TIMEOUTS = 1;
 export interface ConnectDependencies {
   readonly logger: Logger;
   /** Carries some of the messages without the broker. */
-  readonly shortWay?: ShortWay | undefined;
+  readonly directLink?: DirectLinkProvider | undefined;
   /** Called when the broker forbids something that the node needs: the process must exit. It may be called again before that. */
   readonly denied: (error: BrokerDeniedError) => void;
   /** Returns the node's status, or `undefined` until the node runs. */
@@ -61,11 +61,11 @@ export async function connectAndLockId(
 
 function connect(
   options: NodeOptions,
-  { logger, denied, shortWay: directLink }: ConnectDependencies,
+  { logger, denied, directLink }: ConnectDependencies,
   connection: Pick<BrokerConnectionOptions, "purpose" | "beforeMove">,
 ): Promise<Transport> {
   const moveWithinMs = handOverMs(options) + options.electionTimeoutMs;
   const retryOptions = { waitMs: options.brokerWaitMs, logger, denied };
   const scope = { clusterIdentity: { clusterId: options.clusterId, mark: options.lineage?.mark } };
-  return connectToBroker(options, { ...connection, ...retryOptions, moveWithinMs, shortWay: directLink, scope });
+  return connectToBroker(options, { ...connection, ...retryOptions, moveWithinMs, directLink, scope });
 }

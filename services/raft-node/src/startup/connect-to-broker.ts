@@ -2,7 +2,7 @@ import { hexId } from "@quorate/base";
 import { membersOf } from "@quorate/quorum";
 import { connectService, type ServiceConnection } from "@quorate/service";
 import type { Logger } from "@quorate/telemetry";
-import type { ShortWay, Transport } from "@quorate/transport";
+import type { DirectLinkProvider, Transport } from "@quorate/transport";
 import type { ConnectRetryOptions } from "@quorate/transport-nats";
 import type { LogStart } from "@quorate/storage";
 import { encodePeerEnvelope, Subjects } from "@quorate/wire";
@@ -11,7 +11,7 @@ import type { GivenNodeOptions, NodeOptions } from "../options";
 export interface BrokerConnectionOptions
   extends ConnectRetryOptions, Pick<ServiceConnection, "purpose" | "beforeMove" | "moveWithinMs" | "scope"> {
   /** Carries some of the messages without the broker. */
-  readonly shortWay?: ShortWay | undefined;
+  readonly directLink?: DirectLinkProvider | undefined;
 }
 
 /**
@@ -21,7 +21,7 @@ export interface BrokerConnectionOptions
  */
 export function connectToBroker(
   { memberId, ...options }: GivenNodeOptions & { readonly memberId: bigint | undefined },
-  { waitMs, logger, denied, shortWay: directLink, ...connection }: BrokerConnectionOptions,
+  { waitMs, logger, denied, directLink, ...connection }: BrokerConnectionOptions,
 ): Promise<Transport> {
   return connectService(
     { ...options, brokerWaitMs: waitMs },
@@ -31,7 +31,7 @@ export function connectToBroker(
       member: memberId === undefined ? undefined : hexId(memberId),
       ...connection,
     },
-    { logger, failed: denied, shortWay: directLink },
+    { logger, failed: denied, directLink },
   );
 }
 

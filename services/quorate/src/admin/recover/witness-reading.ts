@@ -3,12 +3,12 @@ import { isFullyRead, findNewNote, type Survey, type WitnessReading } from "@quo
 import { hasVote } from "@quorate/quorum";
 import { NOTE_INTERVAL_MS, openWitnessStore, readNotes, WitnessStores, type WitnessStore } from "@quorate/witness";
 
-export interface WitnessWay {
+export interface WitnessDependencies {
   readonly clock: Clock;
   readonly open: (address: string) => Promise<WitnessStore>;
 }
 
-const REAL_DEPENDENCIES: WitnessWay = { clock: systemClock, open: openWitnessStore };
+const REAL_DEPENDENCIES: WitnessDependencies = { clock: systemClock, open: openWitnessStore };
 /** How long the witness is watched. A leader that misses a voter writes a witness note within this time, even if its store is slow. */
 export const WATCH_MS = 1.5 * NOTE_INTERVAL_MS;
 const POLL_MS = 1000;
@@ -19,7 +19,7 @@ export async function readWitness(survey: Survey, dependencies = REAL_DEPENDENCI
   return isFullyRead(first) ? first : await readOnce(survey, dependencies);
 }
 
-async function readOnce({ witnessObjects = [], members }: Survey, dependencies: WitnessWay): Promise<WitnessReading> {
+async function readOnce({ witnessObjects = [], members }: Survey, dependencies: WitnessDependencies): Promise<WitnessReading> {
   using stores = new WitnessStores(dependencies);
   const voters = members.filter(hasVote).map(({ id }) => id);
   const readings = await Promise.all(
