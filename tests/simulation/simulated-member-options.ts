@@ -8,7 +8,7 @@ import type { Placement } from "../../services/raft-node/src/sites/placements";
 import type { WitnessAccess } from "../../services/raft-node/src/witness/node-witness";
 import type { RaftNode, RaftNodeDependencies, RaftNodeOptions } from "../../services/raft-node/src/raft-node";
 import type { SimulatedStart } from "./simulated-start";
-import type { LaneSpeed } from "./slow-lane";
+import type { ThreadSpeed } from "./slow-lane";
 import type { SmallLimits } from "./small-limits";
 
 /** The options and dependencies that a host adds to a simulated raft-node. */
@@ -23,8 +23,8 @@ export interface SimulatedMemberOptions {
   readonly clusterId: bigint;
   /** The initial configuration of its log. Empty if the member joins later. */
   readonly configuration: Configuration;
-  readonly logSpeed: LaneSpeed;
-  readonly applySpeed: LaneSpeed;
+  readonly logSpeed: ThreadSpeed;
+  readonly applySpeed: ThreadSpeed;
   /** Small, so that members often need entries that are no longer in memory. */
   readonly cacheBytesMax: number;
   /** Default: as in production. */

@@ -301,12 +301,12 @@ export class SimulatedMember implements CheckedMember {
   /** Writes to `disk` don't complete until `unhang`. */
   hang(disk: Disk): void {
     this.#hung.add(disk);
-    this.#running?.lane(disk).hold();
+    this.#running?.thread(disk).hold();
   }
 
   unhang(disk: Disk): void {
     this.#hung.delete(disk);
-    this.#running?.lane(disk).release();
+    this.#running?.thread(disk).release();
   }
 
   /** From now on its disks don't stall any more. */
@@ -399,7 +399,7 @@ export class SimulatedMember implements CheckedMember {
     );
     process.start();
     this.#hasUnrepairedLog = false;
-    for (const disk of this.#hung) process.lane(disk).hold();
+    for (const disk of this.#hung) process.thread(disk).hold();
     this.#running = process;
   }
 

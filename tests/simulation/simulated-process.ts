@@ -26,7 +26,7 @@ import { PausableProcess } from "./pausable-process";
 import type { ProcessClock } from "./process-clock";
 import { ProposalChecker } from "./proposal-checker";
 import type { SimulatedMemberOptions } from "./simulated-member-options";
-import { SlowLane, type LaneSpeed } from "./slow-lane";
+import { SimulatedThread, type ThreadSpeed } from "./slow-lane";
 import { LARGE_LIMITS } from "./small-limits";
 import type { CrashPoint } from "./crash-point";
 import type { SimulatedStart } from "./simulated-start";
@@ -77,7 +77,7 @@ export class SimulatedProcess {
   readonly #commitIndex: CommitIndexChecker;
   readonly #process: PausableProcess;
   readonly #proposals: ProposalChecker;
-  readonly #threads: { readonly log: SlowLane<LogWriterMessage>; readonly state: SlowLane<ApplierMessage> };
+  readonly #threads: { readonly log: SimulatedThread<LogWriterMessage>; readonly state: SimulatedThread<ApplierMessage> };
 
   constructor(
     private readonly options: SimulatedProcessOptions,
@@ -174,7 +174,7 @@ export class SimulatedProcess {
   }
 
   /** The thread that writes to this disk. */
-  lane(disk: "log" | "state"): { hold(): void; release(): void } {
+  thread(disk: "log" | "state"): { hold(): void; release(): void } {
     return this.#threads[disk];
   }
 
@@ -188,7 +188,7 @@ export class SimulatedProcess {
   #createLogThread(
     { log, anchor, decision }: SimulatedStart,
     reports: { tell(report: LogWriterReport | LogWriterBegun): void },
-  ): SlowLane<LogWriterMessage> {
+  ): SimulatedThread<LogWriterMessage> {
     const keeper = new AnchorKeeper(
       { lagMsMax: 100, lagEntriesMax: 10, strict: this.options.strictAnchor },
       { anchor, storage: log, clock: this.#process },
@@ -204,7 +204,7 @@ export class SimulatedProcess {
   #createApplyThread(
     { holdMarks: marks, mayHaveAppliedUpTo }: SimulatedStart,
     reports: { tell(report: ApplierReport): void },
-  ): SlowLane<ApplierMessage> {
+  ): SimulatedThread<ApplierMessage> {
     const {
       clusterId,
       memberId,
@@ -244,7 +244,7 @@ export class SimulatedProcess {
   }
 
   /** Passes messages to `thread`. The process may end once its log starts after a snapshot. */
-  #withCrashPoint(thread: SlowLane<ApplierMessage>): ActorRef<ApplierMessage> {
+  #withCrashPoint(thread: SimulatedThread<ApplierMessage>): ActorRef<ApplierMessage> {
     return {
       tell: (message) => {
         if (message.kind === "snapshot-install") this.dependencies.crashPoint.cross("snapshot-decided");
@@ -253,9 +253,9 @@ export class SimulatedProcess {
     };
   }
 
-  #createThread<M>(speed: LaneSpeed, actor: Actor<M>): SlowLane<M> {
+  #createThread<M>(speed: ThreadSpeed, actor: Actor<M>): SimulatedThread<M> {
     const { prng, isCalm: haveStallsEnded, isEnd } = this.dependencies;
-    return new SlowLane<M>(speed, {
+    return new SimulatedThread<M>(speed, {
       actor,
       clock: this.#process,
       prng,

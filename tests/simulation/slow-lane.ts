@@ -1,7 +1,7 @@
 import { type Actor, type ActorRef, type Clock, type Prng, randomChance, randomInteger } from "@quorate/base";
 import { StorageWriteError } from "@quorate/storage";
 
-export interface LaneSpeed {
+export interface ThreadSpeed {
   /** The maximum duration of a turn in milliseconds. The minimum is 0. */
   readonly turnMsMax: number;
   /** The probability of a stall in each turn, and its maximum length. Simulates a disk that syncs for seconds. */
@@ -13,7 +13,7 @@ export interface LaneSpeed {
  * A simulated thread. Messages that arrive during a turn wait and share the next turn. After `kill`, unfinished work
  * is lost and has no effect.
  */
-export class SlowLane<M> implements ActorRef<M> {
+export class SimulatedThread<M> implements ActorRef<M> {
   #waiting: M[] = [];
   #busy = false;
   #dead = false;
@@ -23,7 +23,7 @@ export class SlowLane<M> implements ActorRef<M> {
   #blockedMessages: readonly M[] | undefined;
 
   constructor(
-    private readonly speed: LaneSpeed,
+    private readonly speed: ThreadSpeed,
     private readonly dependencies: {
       readonly actor: Actor<M>;
       readonly clock: Clock;

@@ -6,7 +6,7 @@ interface InTransit {
 }
 
 /** An ordered queue of messages in transit, for one direction between two connections. Messages arrive in order whatever their delays are, each in a scheduler task of its own. */
-export class Lane {
+export class TransitQueue {
   readonly #inTransit = new Deque<InTransit>();
   #lastArrival = 0;
   #isScheduled = false;

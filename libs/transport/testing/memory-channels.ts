@@ -2,7 +2,7 @@ import { copyOf, randomChance, randomInteger, type Clock, type Prng, type Schedu
 import type { LinkReceiver } from "../src/broker-link";
 import type { Headers } from "../src/transport";
 import type { ChannelSecret, PeerChannel, PeerChannels } from "../src/direct/peer-channels";
-import { Lane, type LentBuffer } from "./lane";
+import { TransitQueue, type LentBuffer } from "./lane";
 import type { FaultPlan } from "./network-faults";
 
 export interface MemoryChannelsDependencies {
@@ -75,7 +75,7 @@ export class MemoryChannels {
 class MemoryChannel implements PeerChannel {
   readonly isFull = false;
   other!: MemoryChannel;
-  readonly #transit: Lane;
+  readonly #transit: TransitQueue;
   #receive: LinkReceiver = () => {};
   #ended: () => void = () => {};
   #isOver = false;
@@ -86,7 +86,7 @@ class MemoryChannel implements PeerChannel {
     private readonly dependencies: MemoryChannelsDependencies,
     private readonly forget: (end: MemoryChannel) => void,
   ) {
-    this.#transit = new Lane(dependencies.clock, dependencies.scheduler);
+    this.#transit = new TransitQueue(dependencies.clock, dependencies.scheduler);
   }
 
   attach(receive: LinkReceiver, ended: () => void): void {

@@ -11,7 +11,7 @@ import type { BrokerLink, DirectLinkProvider } from "../src/broker-link";
 import { DirectLink, type DirectLinkOptions } from "../src/direct/direct-link";
 import type { Transport } from "../src/transport";
 import { TransportCore, type TransportCoreOptions } from "../src/core/transport-core";
-import { Lane, LentBuffer } from "./lane";
+import { TransitQueue, LentBuffer } from "./lane";
 import { MemoryLink, type RoutedMessage, type MemoryBroker } from "./memory-link";
 import { MemoryChannels } from "./memory-channels";
 import { FaultPlan, type NetworkFaults } from "./network-faults";
@@ -43,7 +43,7 @@ export class MemoryNetwork {
   /** The current faults, which may be changed at any time. Messages in transit keep their delay, but a partition loses them. */
   readonly faults: FaultPlan;
   readonly #clients = new Map<MemoryLink, TransportCore>();
-  readonly #transitQueues = new Map<MemoryLink, Map<MemoryLink, Lane>>();
+  readonly #transitQueues = new Map<MemoryLink, Map<MemoryLink, TransitQueue>>();
   readonly #subscriptions = new SubscriptionTable<MemoryLink>();
   readonly #poisonedBuffer = new LentBuffer();
   readonly #broker: MemoryBroker;
@@ -236,16 +236,16 @@ export class MemoryNetwork {
     };
   }
 
-  #transitQueue(from: MemoryLink, to: MemoryLink): Lane {
+  #transitQueue(from: MemoryLink, to: MemoryLink): TransitQueue {
     const { clock, scheduler } = this.dependencies;
     let queues = this.#transitQueues.get(from);
     if (queues === undefined) {
-      queues = new Map<MemoryLink, Lane>();
+      queues = new Map<MemoryLink, TransitQueue>();
       this.#transitQueues.set(from, queues);
     }
     let queue = queues.get(to);
     if (queue === undefined) {
-      queue = new Lane(clock, scheduler);
+      queue = new TransitQueue(clock, scheduler);
       queues.set(to, queue);
     }
     return queue;

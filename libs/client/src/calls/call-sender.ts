@@ -214,7 +214,7 @@ export class CallSender {
       return result;
     };
     const { clock, login, policy, isClosed, beforeWrite } = this.#dependencies;
-    const limiter = policy.laneOf(kind);
+    const limiter = policy.limiterFor(kind);
     const isStep = isUrgent || lostAfterMs !== undefined;
     const enterLimiter = (call: PendingCall<unknown>): void => {
       if (limiter === undefined) return transmission.transmit(call, orderedWrite);

@@ -266,7 +266,7 @@ export class PendingCall<T> {
     const { clock, policy } = this.#dependencies;
     const remainingMs = this.#deadline - clock.now();
     const isBeforeDeadline = lostAfterMs !== undefined && remainingMs > 0;
-    if (isBeforeDeadline && policy?.laneOf(this.#options)?.isLost(this, lostAfterMs) === false) {
+    if (isBeforeDeadline && policy?.limiterFor(this.#options)?.isLost(this, lostAfterMs) === false) {
       this.#timeout = clock.setTimer(Math.min(remainingMs, LOST_CHECK_MS), () => this.#onTimer());
       return;
     }

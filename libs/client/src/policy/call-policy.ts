@@ -71,7 +71,7 @@ export class CallPolicy {
       };
   }
 
-  laneOf({ waitsFor }: CallKind): Lane | undefined {
+  limiterFor({ waitsFor }: CallKind): Lane | undefined {
     return waitsFor === undefined || waitsFor === "itself" ? undefined : this.#limiters[waitsFor];
   }
 
@@ -85,7 +85,7 @@ export class CallPolicy {
   }
 
   attemptEnded(call: LaneCall, kind: CallKind, end: AttemptEnd): void {
-    this.laneOf(kind)?.ended(call, end);
+    this.limiterFor(kind)?.ended(call, end);
     if (end === "no-leader") this.choice?.doubt();
     else if (end === "answered" && kind.needsLeader === true) this.choice?.served();
   }

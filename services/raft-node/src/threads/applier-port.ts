@@ -9,7 +9,7 @@ import type {
   PendingResponse,
 } from "../messages/applier-messages";
 import type { ReaderMessage, ReaderReport } from "../answers/reader-actor";
-import type { LaneCodec, Packed } from "./lane";
+import type { ChannelCodec, Packed } from "./lane";
 import { packLeases, readEntries, unpackLeases, writeEntries, type PackedLeases } from "./packing";
 import type { RecordReader, RecordWriter } from "./records";
 
@@ -29,7 +29,7 @@ const FEED = 5;
 const COPIED_BYTES_MAX = 16 * 1024;
 const EMPTY: readonly never[] = [];
 
-const MESSAGE_CODEC: LaneCodec<ApplierMessage> = {
+const MESSAGE_CODEC: ChannelCodec<ApplierMessage> = {
   write(message, record) {
     if (message.kind === "apply") writeApply(message, record);
     else if (message.kind === "read") {
@@ -66,7 +66,7 @@ const MESSAGE_CODEC: LaneCodec<ApplierMessage> = {
   unpack: (message) => message,
 };
 
-const REPORT_CODEC: LaneCodec<ApplierReport> = {
+const REPORT_CODEC: ChannelCodec<ApplierReport> = {
   write(report, record) {
     switch (report.kind) {
       case "applied":
@@ -104,8 +104,8 @@ export const APPLIER_CODECS = { messages: MESSAGE_CODEC, reports: REPORT_CODEC }
 
 /** The reader gets only reads, and sends only their responses. */
 export const READER_CODECS = APPLIER_CODECS as {
-  readonly messages: LaneCodec<ReaderMessage>;
-  readonly reports: LaneCodec<ReaderReport>;
+  readonly messages: ChannelCodec<ReaderMessage>;
+  readonly reports: ChannelCodec<ReaderReport>;
 };
 
 function writeApply({ raftTerm, awaited: responded, entries }: ApplyMessage, record: RecordWriter): void {

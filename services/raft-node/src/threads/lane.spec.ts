@@ -1,10 +1,10 @@
 import * as fc from "fast-check";
-import { type LaneCodec, LaneReceiver, LaneSender, openLane } from "./lane";
+import { type ChannelCodec, ChannelReceiver, ChannelSender, openThreadChannel } from "./lane";
 
 type Message = Uint8Array | string;
 
 /** Bytes are records, and texts are cloned. */
-const CODEC: LaneCodec<Message> = {
+const CODEC: ChannelCodec<Message> = {
   write: (message, record) => typeof message !== "string" && (record.bytes(message), true),
   read: (record) => record.bytes(),
   pack: (value) => ({ value, transfer: [] }),
@@ -12,16 +12,16 @@ const CODEC: LaneCodec<Message> = {
 };
 
 function connect() {
-  const { sending, receiving } = openLane();
+  const { sending, receiving } = openThreadChannel();
   const turns: (readonly Message[])[] = [];
   let arrived = () => {};
-  const receiver = new LaneReceiver(receiving, CODEC, (messages) => {
+  const receiver = new ChannelReceiver(receiving, CODEC, (messages) => {
     turns.push(messages);
     arrived();
   });
   const posted = jest.spyOn(sending.port, "postMessage");
   const turn = () => new Promise<void>((resolve) => (arrived = resolve));
-  return { sender: new LaneSender(sending, CODEC), receiver, turns, turn, posted };
+  return { sender: new ChannelSender(sending, CODEC), receiver, turns, turn, posted };
 }
 
 const shown = (message: Message) =>

@@ -3,7 +3,7 @@ import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:wor
 import { RecordMemory, RecordReader, RecordWriter } from "./records";
 
 /** Encodes and decodes the messages of a thread channel. */
-export interface LaneCodec<Message> {
+export interface ChannelCodec<Message> {
   /** Writes a frequent message as numbers and bytes. @returns False if the message is to be cloned instead. */
   write(message: Message, record: RecordWriter): boolean;
   read(record: RecordReader): Message;
@@ -21,7 +21,7 @@ export interface Packed {
 }
 
 /** What one thread needs to use a channel. */
-export interface LaneEnd {
+export interface ChannelEnd {
   readonly counters: SharedArrayBuffer;
   readonly records: SharedArrayBuffer;
   readonly port: MessagePort;
@@ -37,14 +37,14 @@ const FIRST = 2;
 const END = 3;
 
 /** Opens a thread channel, which carries messages from one thread to another, in order. Small frequent messages are written to shared memory, which costs far less than cloning them. All others go through a port, and the counters tell where they belong in the order. */
-export function openLane(): { readonly sending: LaneEnd; readonly receiving: LaneEnd } {
+export function openThreadChannel(): { readonly sending: ChannelEnd; readonly receiving: ChannelEnd } {
   const { port1, port2 } = new MessageChannel();
   const counters = new SharedArrayBuffer(4 * Int32Array.BYTES_PER_ELEMENT);
   const records = new SharedArrayBuffer(SHARED_BYTES);
   return { sending: { counters, records, port: port1 }, receiving: { counters, records, port: port2 } };
 }
 
-export class LaneSender<Message> {
+export class ChannelSender<Message> {
   readonly #counters: Int32Array;
   readonly #record: RecordWriter;
   readonly #port: MessagePort;
@@ -52,8 +52,8 @@ export class LaneSender<Message> {
   #end = 0;
 
   constructor(
-    { counters, records, port }: LaneEnd,
-    private readonly codec: LaneCodec<Message>,
+    { counters, records, port }: ChannelEnd,
+    private readonly codec: ChannelCodec<Message>,
   ) {
     this.#counters = new Int32Array(counters);
     this.#record = new RecordWriter(new RecordMemory(records));
@@ -90,7 +90,7 @@ export class LaneSender<Message> {
   }
 }
 
-export class LaneReceiver<Message> {
+export class ChannelReceiver<Message> {
   readonly #counters: Int32Array;
   readonly #memory: RecordMemory;
   readonly #record: RecordReader;
@@ -102,8 +102,8 @@ export class LaneReceiver<Message> {
 
   /** @param receive Gets all messages that have arrived. The channel doesn't keep the thread alive. */
   constructor(
-    { counters, records, port }: LaneEnd,
-    private readonly codec: LaneCodec<Message>,
+    { counters, records, port }: ChannelEnd,
+    private readonly codec: ChannelCodec<Message>,
     private readonly receive: (messages: readonly Message[]) => void,
   ) {
     this.#counters = new Int32Array(counters);

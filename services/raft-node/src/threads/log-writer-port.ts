@@ -3,7 +3,7 @@ import type { LogStart } from "@quorate/storage";
 import type { WalCorruption } from "@quorate/storage-rocksdb";
 import type { LogWriterBegun, LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
 import type { AnchorFindings } from "../log/log-end";
-import type { LaneCodec } from "./lane";
+import type { ChannelCodec } from "./lane";
 import { readEntries, writeEntries } from "./packing";
 import type { RecordReader } from "./records";
 
@@ -15,7 +15,7 @@ export interface LogFindings {
 }
 
 /** The codec for messages to the log writer. Writes are records, except the rare one that restarts the log. */
-const MESSAGE_CODEC: LaneCodec<LogWriterMessage> = {
+const MESSAGE_CODEC: ChannelCodec<LogWriterMessage> = {
   isBorrowed: true, // a turn of the log writer ends with the sync
   write(message, record) {
     if (message.kind !== "write" || message.write.restart !== undefined) return false;
@@ -47,7 +47,7 @@ const MESSAGE_CODEC: LaneCodec<LogWriterMessage> = {
 const PERSISTED = 0;
 const FETCHED = 1;
 
-const REPORT_CODEC: LaneCodec<LogWriterReport | LogWriterBegun> = {
+const REPORT_CODEC: ChannelCodec<LogWriterReport | LogWriterBegun> = {
   write(report, record) {
     if (report.kind === "persisted") {
       record.number(PERSISTED);

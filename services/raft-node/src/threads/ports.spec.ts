@@ -1,16 +1,16 @@
 import { RAFT_DEFAULTS } from "@quorate/raft";
 import { bytesKeptBy } from "@quorate/testing";
 import { APPLIER_CODECS } from "./applier-port";
-import { type LaneCodec, LaneReceiver, LaneSender, openLane } from "./lane";
+import { type ChannelCodec, ChannelReceiver, ChannelSender, openThreadChannel } from "./lane";
 import { LOG_WRITER_CODECS } from "./log-writer-port";
 
 /** Sends a message through a lane. `isCloned`: it was no record. */
-function carry(codec: LaneCodec<never>, message: unknown) {
-  const { sending, receiving } = openLane();
+function carry(codec: ChannelCodec<never>, message: unknown) {
+  const { sending, receiving } = openThreadChannel();
   let [arrived, isCloned]: [unknown, boolean] = [undefined, false];
-  const receiver = new LaneReceiver(receiving, codec, ([one]) => (arrived = shown(one)));
+  const receiver = new ChannelReceiver(receiving, codec, ([one]) => (arrived = shown(one)));
   const pack = (one: never) => ((isCloned = true), codec.pack(one));
-  new LaneSender(sending, { ...codec, pack }).send([message as never]);
+  new ChannelSender(sending, { ...codec, pack }).send([message as never]);
   receiver.close();
   return { arrived, isCloned };
 }
@@ -89,7 +89,7 @@ describe("messages between threads", () => {
     ],
     ["a feed without events", fromApplier, { kind: "feed", span, batch: undefined, withoutPrevious: false }],
   ])("carry %s as a record", (_, codec, message) => {
-    expect(carry(codec as LaneCodec<never>, message)).toEqual({ arrived: shown(message), isCloned: false });
+    expect(carry(codec as ChannelCodec<never>, message)).toEqual({ arrived: shown(message), isCloned: false });
   });
 
   it.each<[string, unknown, unknown]>([
@@ -99,24 +99,24 @@ describe("messages between threads", () => {
     ["new members", fromApplier, applied({ membership: { founded: true } })],
     ["all leases", fromApplier, { kind: "lease-list", term: 1, leases: [lease] }],
   ])("clone %s", (_, codec, message) => {
-    expect(carry(codec as LaneCodec<never>, message)).toEqual({ arrived: shown(message), isCloned: true });
+    expect(carry(codec as ChannelCodec<never>, message)).toEqual({ arrived: shown(message), isCloned: true });
   });
 
   it("move a large response without copying it", () => {
     const message = responds(100_000);
-    expect(carry(fromApplier as LaneCodec<never>, message).arrived).toEqual(shown(responds(100_000)));
+    expect(carry(fromApplier as ChannelCodec<never>, message).arrived).toEqual(shown(responds(100_000)));
     expect(message.responses[0]!.bytes).toHaveLength(0);
   });
 });
 
 it("keeps no responses alive through the feed batches between them", () => {
-  const { sending, receiving } = openLane();
+  const { sending, receiving } = openThreadChannel();
   const batches: Uint8Array[] = [];
-  const receiver = new LaneReceiver(receiving, fromApplier, (reports) => {
+  const receiver = new ChannelReceiver(receiving, fromApplier, (reports) => {
     for (const report of reports) if (report.kind === "feed") batches.push(report.batch!);
   });
   const pair = [{ kind: "feed", span, batch: bytes(100), withoutPrevious: false }, responds(4000)];
-  new LaneSender(sending, fromApplier).send(Array.from({ length: 50 }, () => pair).flat() as never[]);
+  new ChannelSender(sending, fromApplier).send(Array.from({ length: 50 }, () => pair).flat() as never[]);
   receiver.close();
   expect(batches).toHaveLength(50);
   expect(bytesKeptBy(batches)).toBeLessThanOrEqual(64 * 1024);

@@ -3,7 +3,7 @@ import { type Actor, type ActorRef, asError } from "@quorate/base";
 import { keepHeap, type HeapKeeper, type ThreadName } from "@quorate/memory";
 import { countEngineCalls, noticeLookups, watchDatabaseFiles } from "@quorate/storage-rocksdb";
 import { onTelemetryFailure } from "@quorate/telemetry";
-import { type LaneCodec, LaneReceiver, LaneSender } from "./lane";
+import { type ChannelCodec, ChannelReceiver, ChannelSender } from "./lane";
 import type { ThreadData } from "./thread-ref";
 import { ThreadPulse } from "./thread-watch";
 
@@ -25,14 +25,14 @@ export interface Reports<Report> extends ActorRef<Report> {
  * ends the thread, and the owner then ends the process.
  */
 export async function runThread<Data, Message, Report>(
-  codecs: { readonly messages: LaneCodec<Message>; readonly reports: LaneCodec<Report> },
+  codecs: { readonly messages: ChannelCodec<Message>; readonly reports: ChannelCodec<Report> },
   open: (
     data: Data,
     reports: Reports<Report>,
     heapKeeper: HeapKeeper | undefined,
   ) => Promise<ThreadActor<Message>>,
 ): Promise<void> {
-  const { data, lanes: channels, pulse } = workerData as ThreadData<Data>;
+  const { data, channels, pulse } = workerData as ThreadData<Data>;
   const port = parentPort!;
   const heapKeeper = keepHeap(threadName as ThreadName);
   noticeLookups(() => heapKeeper?.look());
@@ -44,7 +44,7 @@ export async function runThread<Data, Message, Report>(
   });
   // Only the main thread has a log.
   onTelemetryFailure((part, error) => port.postMessage({ kind: "telemetry-failed", part, error }));
-  const sender = new LaneSender(channels.reports, codecs.reports);
+  const sender = new ChannelSender(channels.reports, codecs.reports);
   let opened: ThreadActor<Message>;
   try {
     opened = await open(
@@ -62,7 +62,7 @@ export async function runThread<Data, Message, Report>(
     return;
   }
   const { actor } = opened;
-  const receiver = new LaneReceiver(channels.messages, codecs.messages, (messages) => {
+  const receiver = new ChannelReceiver(channels.messages, codecs.messages, (messages) => {
     for (const message of messages) actor.receive(message);
     actor.turnEnded?.();
   });

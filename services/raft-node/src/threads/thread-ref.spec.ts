@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTelemetryFailure } from "@quorate/telemetry";
 import { buildSync } from "esbuild";
-import type { LaneCodec } from "./lane";
+import type { ChannelCodec } from "./lane";
 import { ThreadRef } from "./thread-ref";
 
 /** A thread that reports each number, and fails at a negative one. Its metrics fail at a fraction. Odd numbers are cloned. */
@@ -32,7 +32,7 @@ describe("ThreadRef", () => {
   afterAll(() => rmSync(directory, { recursive: true }));
 
   function start(report: (n: number) => void, failed: (error: Error) => void, steps: string[] = []) {
-    const codec: LaneCodec<number> = {
+    const codec: ChannelCodec<number> = {
       write: (n, record) => (steps.push(`sent ${n}`), n % 2 === 0 && (record.number(n), true)),
       read: (record) => record.number(),
       pack: (value) => ({ value, transfer: [] }),

@@ -1,7 +1,7 @@
 import { Worker, type ResourceLimits } from "node:worker_threads";
 import type { ActorRef } from "@quorate/base";
 import { telemetryFailed, type TelemetryPart } from "@quorate/telemetry";
-import { type LaneCodec, type LaneEnd, LaneReceiver, LaneSender, openLane } from "./lane";
+import { type ChannelCodec, type ChannelEnd, ChannelReceiver, ChannelSender, openThreadChannel } from "./lane";
 import { ThreadPulse } from "./thread-watch";
 
 export interface ThreadOptions {
@@ -16,7 +16,7 @@ export interface ThreadOptions {
 /** The `workerData` of a thread. */
 export interface ThreadData<Data> {
   readonly data: Data;
-  readonly lanes: { readonly messages: LaneEnd; readonly reports: LaneEnd };
+  readonly channels: { readonly messages: ChannelEnd; readonly reports: ChannelEnd };
   /** The memory for the thread's liveness counters. See {@link ThreadPulse}. */
   readonly pulse: SharedArrayBuffer;
 }
@@ -42,7 +42,7 @@ export class ThreadStartError extends Error {
 }
 
 export interface ThreadHandlers<Message, Report> {
-  readonly codecs: { readonly messages: LaneCodec<Message>; readonly reports: LaneCodec<Report> };
+  readonly codecs: { readonly messages: ChannelCodec<Message>; readonly reports: ChannelCodec<Report> };
   readonly report: (report: Report) => void;
   /** Called when the thread has died. Messages to it may be lost. */
   readonly failed: (error: Error) => void;
@@ -55,7 +55,7 @@ export interface ThreadHandlers<Message, Report> {
 /** An actor in a worker thread of its own, with a thread channel in each direction. */
 export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
   readonly pulse = new ThreadPulse();
-  readonly #sender: LaneSender<Message>;
+  readonly #sender: ChannelSender<Message>;
   readonly #worker: Worker;
   readonly #started: Promise<Started>;
   readonly #closed: Promise<void>;
@@ -64,15 +64,15 @@ export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
   #waiting: Message[] = [];
 
   constructor(options: ThreadOptions, handlers: ThreadHandlers<Message, Report>) {
-    const messages = openLane();
-    const reports = openLane();
+    const messages = openThreadChannel();
+    const reports = openThreadChannel();
     const channels = { messages: messages.receiving, reports: reports.sending };
-    this.#sender = new LaneSender(messages.sending, handlers.codecs.messages);
-    const receiver = new LaneReceiver(reports.receiving, handlers.codecs.reports, (arrived) => {
+    this.#sender = new ChannelSender(messages.sending, handlers.codecs.messages);
+    const receiver = new ChannelReceiver(reports.receiving, handlers.codecs.reports, (arrived) => {
       for (const report of arrived) handlers.report(report);
     });
     this.#worker = new Worker(options.entry, {
-      workerData: { data: options.data, lanes: channels, pulse: this.pulse.memory } satisfies ThreadData<unknown>,
+      workerData: { data: options.data, channels, pulse: this.pulse.memory } satisfies ThreadData<unknown>,
       transferList: [channels.messages.port, channels.reports.port],
       name: options.name,
       ...(options.resourceLimits === undefined ? {} : { resourceLimits: options.resourceLimits }),
